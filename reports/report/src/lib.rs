@@ -39,6 +39,7 @@ pub mod service;
 pub mod style;
 #[warn(missing_docs)]
 pub mod subject;
+mod summary;
 pub mod sweep_scope;
 pub mod time;
 pub mod timeline;

@@ -37,7 +37,8 @@ pub enum Verdict {
 /// One finished run. All times are simulated time since its start.
 ///
 /// Fields are never removed from the JSON format, but new ones may be added.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Serialize)]
+#[must_use = "the run may have failed; check its verdict"]
 #[non_exhaustive]
 pub struct Run {
     /// The name of the scenario.

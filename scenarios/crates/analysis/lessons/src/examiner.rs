@@ -47,7 +47,7 @@ impl<'a> Examiner<'a> {
     fn condition(&self, words: &str) -> Result<Condition, ScenarioError> {
         let Playground { scenario, cluster, .. } = self.playground;
         // Planning the condition as a `finally` expectation resolves the names in it.
-        let scenario = scenario.with_condition(words, cluster)?;
+        let scenario = scenario.with_condition(words.into(), cluster)?;
         let stated = plan::make_plan(&scenario, cluster, self.seed).expectations.finally.pop();
         Ok(stated.expect("the condition was just added").condition)
     }

@@ -57,6 +57,8 @@ mod guest_program;
 mod runnable_scenario;
 mod seeds;
 mod sim;
+#[cfg(feature = "proptest")]
+pub mod strategies;
 
 #[doc(inline)]
 #[cfg(feature = "apache")]

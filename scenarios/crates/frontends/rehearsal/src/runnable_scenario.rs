@@ -103,7 +103,7 @@ impl Scenario {
     /// # }
     /// ```
     pub fn builder(name: &str) -> Builder {
-        Builder::new(name)
+        Builder::new(name).with_call_sites()
     }
 
     fn parse_named(text: &str, name: &str) -> Result<Self, ScenarioError> {

@@ -107,7 +107,7 @@ impl Sim {
     /// If the condition is invalid or refers to something unknown.
     #[track_caller]
     pub fn run_until(&mut self, condition: &str) -> Result<(), TimedOut> {
-        let scenario = self.scenario.with_condition(condition, &self.cluster);
+        let scenario = self.scenario.with_condition(condition.into(), &self.cluster);
         let scenario = scenario.unwrap_or_else(|error| panic!("{}", ScenarioError::from(error)));
         let expectations = plan::make_plan(&scenario, &self.cluster, self.seed).expectations;
         let wanted = &expectations.finally[0].condition;

@@ -16,6 +16,9 @@ use crate::secrets::{mask_source, mentions_secret};
 
 pub use report::inspect::Severity;
 
+/// The position of a call in Rust code.
+pub type CallSite = &'static std::panic::Location<'static>;
+
 /// A problem in a file. Errors prevent the file from being used; warnings do not.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
@@ -37,6 +40,8 @@ pub struct Diagnostic {
     pub related: Vec<(Range<usize>, String)>,
     /// How to fix the problem.
     pub help: Option<String>,
+    /// The call in the user's Rust code that caused the problem, if no file did.
+    pub call_site: Option<CallSite>,
 }
 
 impl Diagnostic {
@@ -57,6 +62,7 @@ impl Diagnostic {
             label: String::new(),
             related: Vec::new(),
             help: None,
+            call_site: None,
         }
     }
 

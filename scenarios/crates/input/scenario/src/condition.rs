@@ -36,7 +36,7 @@ use zookeeper::client::SessionState;
 use crate::cluster_query::{
     ClusterQuery, GroupMetric, MigrationMetric, MigrationPhase, ProducerMetric,
 };
-use crate::file_context::{FileContext, Located, NOWHERE, Span};
+use crate::file_context::{FileContext, Located, Span, is_in_file};
 use crate::lexer::{Lexer, Parse, SyntaxError, is_word, parse_text};
 use crate::selector::{self, NameKind, NodeState, QuorumName, Selector};
 
@@ -605,7 +605,7 @@ pub fn parse(text: Located<String>, cx: &FileContext) -> Option<StatedCondition>
 /// that is not built from other conditions with `and`, `or`, `not` or parentheses. `source` is the
 /// text of the whole file.
 pub fn comparison_spans(stated: &StatedCondition, source: &str) -> Vec<Span> {
-    if stated.text.span == NOWHERE {
+    if !is_in_file(&stated.text.span) {
         return Vec::new();
     }
     // A condition does not keep these locations, so it is parsed again.

@@ -10,7 +10,7 @@ use std::fmt;
 use std::ops::{Deref, Range};
 use std::sync::Arc;
 
-use cluster::diagnostic::{Diagnostic, Severity};
+use cluster::diagnostic::{CallSite, Diagnostic, Severity};
 use cluster::{Version, did_you_mean};
 use machine::SortedMap;
 use report::not_simulated::NotSimulated;
@@ -20,11 +20,16 @@ use toml::de::DeTable;
 
 use crate::synonyms;
 
-/// A byte range of the scenario file.
+/// A byte range of the scenario file, or the Rust call that added a value to the scenario.
 pub type Span = Range<usize>;
 
 /// The location of a value that is not from a file.
 pub const NOWHERE: Span = usize::MAX..usize::MAX;
+
+/// Whether `span` is a byte range, as opposed to [`NOWHERE`] or a call site.
+pub(crate) fn is_in_file(span: &Span) -> bool {
+    span.start != NOWHERE.start
+}
 
 /// A value with its location. Comparisons and serialization ignore the location.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -78,6 +83,17 @@ pub struct Source {
     /// of its own.
     pub(crate) approximations: Vec<Located<NotSimulated>>,
     pub kafka_versions: StatedVersions,
+    /// The calls in the user's Rust code that added parts of the scenario.
+    call_sites: Vec<CallSite>,
+}
+
+impl Source {
+    /// Returns a span for a call. It starts outside any file, and its end is the call's index.
+    pub(crate) fn add_call_site(&mut self, call_site: CallSite) -> Span {
+        let index = self.call_sites.len();
+        self.call_sites.push(call_site);
+        NOWHERE.start..index
+    }
 }
 
 /// Kafka versions as the user wrote them. A scenario only has the releases that model them.
@@ -109,6 +125,7 @@ pub fn render(diagnostics: &[Diagnostic], colour: bool) -> String {
 pub struct FileContext {
     file: String,
     source: Arc<str>,
+    call_sites: Vec<CallSite>,
     found: RefCell<Vec<Diagnostic>>,
     mentions: RefCell<Vec<Located<String>>>,
     approximations: RefCell<Vec<Located<NotSimulated>>>,
@@ -120,6 +137,7 @@ impl FileContext {
         Self {
             file: file.to_string(),
             source: source.into(),
+            call_sites: Vec::new(),
             found: RefCell::default(),
             mentions: RefCell::default(),
             approximations: RefCell::default(),
@@ -129,7 +147,8 @@ impl FileContext {
 
     /// Creates a context for validating a scenario that was loaded from `source`.
     pub fn of(source: &Source) -> Self {
-        Self::new(&source.file, source.text.clone())
+        let call_sites = source.call_sites.clone();
+        Self { call_sites, ..Self::new(&source.file, source.text.clone()) }
     }
 
     /// Returns the source file, with the locations recorded so far.
@@ -144,6 +163,7 @@ impl FileContext {
             mentions: mentions.into(),
             approximations: self.approximations.take(),
             kafka_versions: self.kafka_versions.take(),
+            call_sites: self.call_sites.clone(),
         }
     }
 
@@ -186,8 +206,9 @@ impl FileContext {
         message: impl Into<String>,
     ) -> DiagnosticBuilder<'_> {
         let mut found = self.found.borrow_mut();
-        let error = if *span == NOWHERE {
-            Diagnostic::error(code, (self.file.as_str(), Arc::from("")), 0..0, message)
+        let error = if !is_in_file(span) {
+            let error = Diagnostic::error(code, (self.file.as_str(), Arc::from("")), 0..0, message);
+            Diagnostic { call_site: self.call_sites.get(span.end).copied(), ..error }
         } else {
             Diagnostic::error(
                 code,
@@ -280,7 +301,7 @@ impl DiagnosticBuilder<'_> {
     /// Adds a related location with a message, unless it is the same location.
     pub fn also(self, span: &Span, label: impl Into<String>) -> Self {
         self.edit(|diagnostic| {
-            if *span != diagnostic.span && *span != NOWHERE && !diagnostic.source.is_empty() {
+            if *span != diagnostic.span && is_in_file(span) && !diagnostic.source.is_empty() {
                 diagnostic.related.push((span.clone(), label.into()));
             }
         })

@@ -34,6 +34,8 @@ pub struct ScenarioNames {
     pub migration_controllers: Vec<String>,
     /// The brokers, in the order in which the cluster defines them.
     pub brokers: Vec<String>,
+    /// The brokers by configured id. A misconfigured cluster may use an id more than once.
+    brokers_by_id: SortedMap<i32, Vec<String>>,
     /// The clients, in the order in which the scenario declares them.
     pub clients: Vec<String>,
     /// The guest programs that a test adds.
@@ -65,7 +67,13 @@ impl ScenarioNames {
         let brokers = cluster.brokers.iter().map(|broker| broker.name.clone()).collect();
         let controllers = if cluster.is_migrating() { &cluster.controllers[..] } else { &[] };
         let migration_controllers = controllers.iter().map(|node| node.name.clone()).collect();
-        Self { servers, migration_controllers, brokers, ..Self::default() }
+        let mut brokers_by_id: SortedMap<i32, Vec<String>> = SortedMap::new();
+        for broker in &cluster.brokers {
+            if let Some(id) = broker.id() {
+                brokers_by_id.entry(id).or_default().push(broker.name.clone());
+            }
+        }
+        Self { servers, migration_controllers, brokers, brokers_by_id, ..Self::default() }
     }
 
     fn controllers(&self) -> &Vec<String> {
@@ -207,6 +215,7 @@ impl ScenarioNames {
             Selector::Servers => self.servers.clone(),
             Selector::Controllers => self.controllers().clone(),
             Selector::Brokers => self.brokers.clone(),
+            Selector::Broker(id) => self.brokers_by_id.get(id).cloned().unwrap_or_default(),
             Selector::Clients => self.clients.clone(),
             _ => return None,
         })
@@ -609,6 +618,11 @@ impl NameChecker<'_> {
                 self.cx.error("E0206", span, message).suggest(name, words);
             }
             ReferenceKind::Broker => self.check_broker(name, span),
+            ReferenceKind::BrokerId(id) if !names.brokers_by_id.contains_key(&id) => {
+                let ids: Vec<_> = names.brokers_by_id.keys().collect();
+                let report = self.cx.error("E0301", span, format!("no broker has the id {id}"));
+                report.help(format!("the configured broker ids are {ids:?}"));
+            }
             ReferenceKind::Sender if names.senders_of(name, false).is_empty() => {
                 let message =
                     format!("`{name}` is not a Kafka client, a broker or the application");

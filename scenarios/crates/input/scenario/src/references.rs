@@ -11,7 +11,7 @@ use crate::client::{ClientEntry, ClientWorkload, KnownServers, ProducerWorkload,
 use crate::cluster_query::{MigrationMetric, ProducerMetric};
 use crate::condition::{ClientMetric, Condition, NumericExpr, Predicate, StatedCondition};
 use crate::expect::{Expectations, OutageEnd};
-use crate::file_context::{Located, NOWHERE, Source, Span};
+use crate::file_context::{Located, NOWHERE, Source, Span, is_in_file};
 use crate::model::Scenario;
 use crate::selector::{NameKind, NodeState, QuorumName, Role, Selector};
 use crate::step::{StepEntry, StepTime};
@@ -61,6 +61,8 @@ pub enum ReferenceKind {
     NodeOrState,
     /// A broker, or a pattern that matches only brokers.
     Broker,
+    /// The broker with this id.
+    BrokerId(i32),
     /// A topic of the cluster, or one created by a step.
     Topic,
     /// A partition of a topic (`orders-0`).
@@ -140,10 +142,10 @@ pub fn of_selector(selector: &Selector, source: &Source) -> Vec<NameReference> {
     collector.found
 }
 
-/// The references in a standalone condition, whose text is `source`.
-pub fn of_condition(condition: &Condition, source: &Source) -> Vec<NameReference> {
-    let mut collector = Collector::new(source);
-    collector.enter(Owner::Other, &(0..source.text.len()));
+/// The references in a standalone condition. They have no locations.
+pub fn of_condition(condition: &Condition) -> Vec<NameReference> {
+    let source = Source::default();
+    let mut collector = Collector::new(&source);
     collector.condition(condition);
     collector.found
 }
@@ -184,7 +186,7 @@ impl<'s> Collector<'s> {
     /// for in the whole file.
     fn enter_anywhere(&mut self, owner: Owner, span: &Span) {
         self.enter(owner, span);
-        if *span != NOWHERE {
+        if is_in_file(span) {
             self.start = 0;
         }
     }
@@ -470,6 +472,7 @@ impl<'s> Collector<'s> {
     fn selector(&mut self, selector: &Selector) {
         match selector {
             Selector::Named(kind, name) => self.add(reference_to(*kind), name),
+            Selector::Broker(id) => self.add(ReferenceKind::BrokerId(*id), &id.to_string()),
             Selector::AnyHosts { count, pattern } => {
                 self.add(ReferenceKind::Host, pattern);
                 self.add(ReferenceKind::AnyHostsOf(*count), pattern);

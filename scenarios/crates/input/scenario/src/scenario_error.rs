@@ -1,6 +1,7 @@
 //! Errors in an input file, or in a scenario built in Rust.
 
 use std::fmt;
+use std::panic::Location;
 
 use cluster::diagnostic::Diagnostic;
 use report::style::Style;
@@ -33,6 +34,16 @@ impl ScenarioError {
         self
     }
 
+    /// Reports the errors that have no location at the caller's file and line.
+    #[must_use]
+    #[track_caller]
+    pub fn at_caller(mut self) -> Self {
+        for diagnostic in &mut self.0 {
+            diagnostic.call_site.get_or_insert(Location::caller());
+        }
+        self
+    }
+
     /// The individual errors, with their locations.
     pub fn diagnostics(&self) -> &[Diagnostic] {
         &self.0
@@ -43,7 +54,9 @@ impl ScenarioError {
 pub fn render_diagnostics(diagnostics: &[Diagnostic], style: &Style) -> String {
     let render = |diagnostic: &Diagnostic| {
         if diagnostic.source.is_empty() {
+            let call_site = diagnostic.call_site.map(|call_site| format!("  --> {call_site}\n"));
             style.error(&diagnostic.message, diagnostic.help.as_deref())
+                + &call_site.unwrap_or_default()
         } else {
             crate::render(std::slice::from_ref(diagnostic), style.colour)
         }

@@ -13,7 +13,7 @@
 //!          | controller | leader(partition) | isr(partition)
 //!          | replicas(partition) | followers(partition) | coordinator(group)
 //!          | victims(step) | peers(step) | host(name) | zone(name) | server-of(client)
-//!          | node(name) | ( selector )
+//!          | node(name) | broker(id) | ( selector )
 //! ```
 //! `any 2 of host(*)`, or `any 2 of hosts`, chooses hosts and selects all nodes on them. `zone(a)`
 //! selects the brokers with `broker.rack=a`; `any 1 of zones` chooses a whole zone.
@@ -33,7 +33,7 @@ use serde::{Deserialize, Serialize};
 pub use crate::cluster_query::NodeState;
 
 use crate::cluster_query::ClusterQuery;
-use crate::file_context::{FileContext, Located};
+use crate::file_context::{FileContext, Located, Span};
 use crate::lexer::{Lexer, Parse, SyntaxError};
 use crate::table_reader::TableReader;
 
@@ -41,7 +41,7 @@ use crate::table_reader::TableReader;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Selector {
-    /// A name or pattern as written. This variant and the next four are replaced by
+    /// A name or pattern as written. This variant and the next six are replaced by
     /// [`Selector::Nodes`] when the plan is made.
     Named(NameKind, String),
     AnyHosts {
@@ -52,6 +52,8 @@ pub enum Selector {
     /// The KRaft counterpart of [`Self::Servers`]. The two only differ during a migration.
     Controllers,
     Brokers,
+    /// The broker with this `broker.id` or `node.id`.
+    Broker(i32),
     Clients,
     Nodes(Vec<String>),
     /// The nodes with this role: according to the `seen_by` nodes if set, otherwise in the actual
@@ -293,7 +295,7 @@ impl Selector {
                 these.retain(|node| !without.contains(node));
                 these
             }
-            (Self::Named(..) | Self::AnyHosts { .. }, _)
+            (Self::Named(..) | Self::AnyHosts { .. } | Self::Broker(_), _)
             | (Self::Servers | Self::Controllers | Self::Brokers | Self::Clients, _) => {
                 panic!("only selectors of a plan can be resolved, not {self:?}")
             }
@@ -391,6 +393,10 @@ pub fn is_pattern(name: &str) -> bool {
 /// The error code for invalid selectors.
 pub(crate) const CODE: &str = "E0201";
 
+pub(crate) fn report_empty_list(span: &Span, cx: &FileContext) {
+    cx.error(CODE, span, "the list of nodes is empty").help("name at least one node");
+}
+
 /// Reads the selector at `key`.
 pub fn read(
     fields: &mut TableReader<'_>,
@@ -476,8 +482,9 @@ const CONTROLLER_SELECTORS: [&str; 4] =
     ["controller.leader", "controller.followers", "controller.voters", "controller.observers"];
 
 /// The selectors with an argument in parentheses.
-pub(crate) const SELECTOR_FUNCTIONS: [&str; 14] = [
+pub(crate) const SELECTOR_FUNCTIONS: [&str; 15] = [
     "node",
+    "broker",
     "leader",
     "isr",
     "elr",
@@ -552,6 +559,12 @@ fn parse_call(name: &Located<&str>, lexer: &mut Lexer<'_>) -> Parse<Selector> {
             let node = lexer.take_name("a node name", CODE)?;
             lexer.cx.mention(&node, &node.span);
             Selector::node(&node)
+        }
+        "broker" => {
+            let id = lexer.peek().parse().map_err(|_| lexer.expected("a broker id", CODE))?;
+            let word = lexer.take_word("a broker id", CODE)?;
+            lexer.cx.mention(&word, &word.span);
+            Selector::Broker(id)
         }
         "server-of" => {
             let clients = parse_clients(lexer)?

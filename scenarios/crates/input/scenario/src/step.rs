@@ -89,6 +89,16 @@ impl StepTime {
         }
     }
 
+    pub(crate) fn set_span(&mut self, span: Span) {
+        match self {
+            Self::At(window) => window.span = span,
+            Self::Every { period, .. } => period.span = span,
+            Self::Condition { condition, .. } => condition.text.span = span,
+            Self::CoveragePoint { name, .. } => name.span = span,
+            Self::Request { request, .. } => request.span = span,
+        }
+    }
+
     /// The window of the first firing; `None` if it depends on a condition.
     pub fn first_window(&self) -> Option<(&TimePoint, &TimePoint)> {
         match self {

@@ -43,21 +43,6 @@ impl Scenario {
         }
         cx.take_sorted()
     }
-
-    /// Returns a copy of this scenario whose only `finally` expectation is the given condition.
-    ///
-    /// # Errors
-    /// The condition is invalid, or uses names that the scenario does not define. Locations refer
-    /// to `text`.
-    pub fn with_condition(&self, text: &str, cluster: &Cluster) -> Result<Self, Vec<Diagnostic>> {
-        let (stated, source) = parse_condition(text)?;
-        let cx = FileContext::of(&source);
-        let references = references::of_condition(&stated.condition, &source);
-        names::check_references(&references, self, cluster, &cx);
-        let mut scenario = self.clone();
-        scenario.expect.finally = vec![stated];
-        cx.finish(Some(scenario))
-    }
 }
 
 /// Repeats the checks that the parser runs while it reads each table.
@@ -147,14 +132,13 @@ impl ParsedSelector {
     }
 }
 
-/// Parses a condition from outside a scenario file. The returned [`Source`] holds the locations of
-/// the names in the condition.
-pub(crate) fn parse_condition(text: &str) -> Result<(StatedCondition, Source), Vec<Diagnostic>> {
+/// Parses a condition from outside a scenario file.
+pub(crate) fn parse_condition(text: &str) -> Result<StatedCondition, Vec<Diagnostic>> {
     let cx = FileContext::new("condition", text);
     let mut stated = cx.finish(condition::parse(whole(text), &cx))?;
     // The condition becomes part of a scenario, whose file does not contain this text.
     stated.text.span = NOWHERE;
-    Ok((stated, cx.to_source()))
+    Ok(stated)
 }
 
 /// Gives `text` a location that covers all of it, as if it were a whole file.

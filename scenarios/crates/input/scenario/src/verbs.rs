@@ -819,7 +819,7 @@ pub(crate) fn check(action: &Action, fields: &TableReader<'_>) {
     let cx = fields.cx;
     let span = &fields.span;
     if [Some(&action.targets), action.peers.as_ref()].contains(&Some(&Selector::union([]))) {
-        cx.error(selector::CODE, span, "the list of nodes is empty").help("name at least one node");
+        selector::report_empty_list(span, cx);
     }
     if let Some(change) = &action.change {
         node_change::check(change, fields);

@@ -175,7 +175,7 @@ fn a_test_controls_a_run_with_guests() -> Result<(), Box<dyn std::error::Error>>
     };
     let scenario = intermittent_broker().build()?.guest("watcher", watcher);
     let mut sim = scenario.start(1)?;
-    sim.step_until(|state| state.registered_brokers() == [1])?;
+    sim.step_until(|state| state.registered_brokers() == ["kafka-1"])?;
     assert!(
         seen.lock().expect("the mutex is not poisoned").is_empty(),
         "guests start after the brokers"

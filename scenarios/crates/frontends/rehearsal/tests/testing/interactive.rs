@@ -17,16 +17,16 @@ fn orders() -> Builder {
 #[test]
 fn a_test_controls_a_run_and_inspects_the_cluster() -> Result<(), Box<dyn std::error::Error>> {
     let mut sim = orders().build()?.start(7)?;
-    sim.step_until(|state| state.leader("orders", 0) == Some(1))?;
-    assert_eq!(sim.inspect(|state| state.registered_brokers()), [1, 2, 3]);
+    sim.step_until(|state| state.leader("orders", 0).as_deref() == Some("kafka-1"))?;
+    assert_eq!(sim.inspect(|state| state.registered_brokers()), ["kafka-1", "kafka-2", "kafka-3"]);
     sim.run_until("acked(shop) >= 20 and isr(orders-0).size = 3")?;
     assert_eq!(sim.kill("leader(orders-0)"), ["kafka-1"]);
     assert_eq!(
         sim.inspect(|state| (state.leader("orders", 0), state.is_up("kafka-1"))),
-        (Some(1), false)
+        (Some("kafka-1".to_owned()), false)
     );
-    sim.step_until(|state| state.leader("orders", 0) == Some(2))?;
-    assert_eq!(sim.inspect(|state| state.isr("orders", 0)), [2, 3]);
+    sim.step_until(|state| state.leader("orders", 0).as_deref() == Some("kafka-2"))?;
+    assert_eq!(sim.inspect(|state| state.isr("orders", 0)), ["kafka-2", "kafka-3"]);
     let before = sim.now();
     sim.run_for(Duration::from_secs(5));
     assert_eq!(sim.now() - before, Duration::from_secs(5));
@@ -61,13 +61,14 @@ fn stepping_does_not_change_the_fingerprint() -> Result<(), Box<dyn std::error::
 fn a_timeout_shows_the_cluster_state() -> Result<(), rehearsal::ScenarioError> {
     let mut sim = orders().build()?.start(1)?;
     sim.set_timeout(Duration::from_secs(30));
-    let error =
-        sim.step_until(|state| state.leader("orders", 0) == Some(9)).expect_err("no broker 9");
+    let error = sim
+        .step_until(|state| state.leader("orders", 0).as_deref() == Some("kafka-9"))
+        .expect_err("no broker 9");
     insta::assert_snapshot!(error, @"
     the condition did not become true within 30.000 s
     zookeeper   leader with a quorum: zk-3
-    brokers     registered 1, 2, 3; controller 1
-    orders-0    leader 1; in sync 1, 2, 3
+    brokers     registered kafka-1, kafka-2, kafka-3; controller kafka-1
+    orders-0    leader kafka-1; in sync kafka-1, kafka-2, kafka-3
     shop        acknowledged 269, failed 0
     ");
     assert_eq!((error.waited(), error.has_scenario_ended()), (Duration::from_secs(30), false));

@@ -8,3 +8,4 @@ mod guests;
 mod holds;
 mod interactive;
 mod on_clusters;
+mod typed;

@@ -9,6 +9,7 @@ use crate::time::TimeSpan;
 
 /// `[application]`; see [`application()`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Application(pub(super) application::Application);
 
 /// Your own program, whose instances run as the nodes `NAME-1`, `NAME-2` and so on. Requires the

@@ -1,15 +1,20 @@
 //! The types of the builders' arguments: times, selectors, conditions and settings.
 
+use std::fmt;
 use std::time::Duration;
+
+use cluster::Cluster;
+use cluster::diagnostic::Diagnostic;
 
 use super::support::Errors;
 use crate::condition::{Condition, StatedCondition};
 use crate::expect::parse_client_work;
-use crate::file_context::FileContext;
+use crate::file_context::{FileContext, NOWHERE};
 use crate::lexer::parse_text;
-use crate::selector::Selector;
+use crate::selector::{self, Selector};
 use crate::time::TimePoint;
 use crate::validation::{ParsedSelector, parse_condition, whole};
+use crate::{Scenario, names, references};
 
 /// The beginning of the run.
 pub const START: TimePoint = TimePoint::START;
@@ -26,18 +31,25 @@ pub const fn millis(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)
 }
 
-/// The time at which the step with this id fires: `time_of("down") + secs(5)`.
-pub fn time_of(step: &str) -> TimePoint {
-    TimePoint::of_step(step)
+/// Moves the text of an argument into the messages of its syntax errors, because it is not a file.
+fn quote_argument(mut errors: Errors) -> Errors {
+    for error in &mut errors {
+        error.message = format!("{} `{}`: {}", error.file, error.source, error.message);
+        error.source = "".into();
+    }
+    errors
 }
 
-/// A set of nodes. Pass a selector as in a scenario file: `"any 2 of zk-*"`.
+/// A set of nodes. Pass the result of a function such as `leader`, a list of node
+/// names, or a selector as in a scenario file: `"kafka-1"`, `"any 2 of zk-*"`.
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Nodes(pub(super) Result<Selector, Errors>);
 
 impl From<&str> for Nodes {
     fn from(text: &str) -> Self {
-        Self(ParsedSelector::parse(text, "selector").map(|parsed| parsed.selector))
+        let parsed = ParsedSelector::parse(text, "selector").map_err(quote_argument);
+        Self(parsed.map(|parsed| parsed.selector))
     }
 }
 
@@ -47,19 +59,61 @@ impl From<String> for Nodes {
     }
 }
 
+impl From<&String> for Nodes {
+    fn from(text: &String) -> Self {
+        text.as_str().into()
+    }
+}
+
+impl<N: AsRef<str>> From<&[N]> for Nodes {
+    fn from(names: &[N]) -> Self {
+        let cx = FileContext::new("", "");
+        if names.is_empty() {
+            selector::report_empty_list(&NOWHERE, &cx);
+        }
+        Self(cx.finish(Some(Selector::nodes(names))))
+    }
+}
+
+impl<N: AsRef<str>> From<Vec<N>> for Nodes {
+    fn from(names: Vec<N>) -> Self {
+        names.as_slice().into()
+    }
+}
+
+impl<N: AsRef<str>> From<&Vec<N>> for Nodes {
+    fn from(names: &Vec<N>) -> Self {
+        names.as_slice().into()
+    }
+}
+
+impl<N: AsRef<str>, const COUNT: usize> From<[N; COUNT]> for Nodes {
+    fn from(names: [N; COUNT]) -> Self {
+        names.as_slice().into()
+    }
+}
+
+impl<N: AsRef<str>, const COUNT: usize> From<&[N; COUNT]> for Nodes {
+    fn from(names: &[N; COUNT]) -> Self {
+        names.as_slice().into()
+    }
+}
+
 impl From<Selector> for Nodes {
     fn from(selector: Selector) -> Self {
         Self(Ok(selector))
     }
 }
 
-/// A condition. Pass it as in a scenario file: `"isr(orders-0).size >= 2"`.
+/// A condition. Pass `isr("orders", 0).size().at_least(2)`, or text as in a scenario file:
+/// `"isr(orders-0).size >= 2"`. `{}` shows that text.
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct ConditionArg(pub(super) Result<StatedCondition, Errors>);
 
 impl From<&str> for ConditionArg {
     fn from(text: &str) -> Self {
-        Self(parse_condition(text).map(|(stated, _)| stated))
+        Self(parse_condition(text).map_err(quote_argument))
     }
 }
 
@@ -75,9 +129,42 @@ impl From<Condition> for ConditionArg {
     }
 }
 
+impl fmt::Display for ConditionArg {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.0 {
+            Ok(stated) => f.write_str(&stated.text),
+            Err(_) => f.write_str("an invalid condition"),
+        }
+    }
+}
+
+impl Scenario {
+    /// Returns a copy of this scenario whose only `finally` expectation is the given condition.
+    ///
+    /// # Errors
+    /// The condition is invalid, or uses names that the scenario does not define.
+    pub fn with_condition(
+        &self,
+        condition: ConditionArg,
+        cluster: &Cluster,
+    ) -> Result<Self, Vec<Diagnostic>> {
+        let stated = condition.0?;
+        let cx = FileContext::new("", "");
+        let references = references::of_condition(&stated.condition);
+        cx.about(
+            || format!("condition `{}`", stated.text),
+            || names::check_references(&references, self, cluster, &cx),
+        );
+        let mut scenario = self.clone();
+        scenario.expect.finally = vec![stated];
+        cx.finish(Some(scenario))
+    }
+}
+
 /// An operation and the clients that perform it. Pass it as in a scenario file: `"produce(shop)"`,
 /// `"session(*)"`.
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct ClientOperation(pub(super) Result<(&'static str, Vec<String>), Errors>);
 
 impl ClientOperation {
@@ -90,7 +177,8 @@ impl ClientOperation {
 impl From<&str> for ClientOperation {
     fn from(text: &str) -> Self {
         let cx = FileContext::new("operation", text);
-        Self(cx.finish(parse_text(&whole(text), &cx, "E0203", parse_client_work)))
+        let parsed = parse_text(&whole(text), &cx, "E0203", parse_client_work);
+        Self(cx.finish(parsed).map_err(quote_argument))
     }
 }
 

@@ -14,6 +14,7 @@ use crate::time::TimeSpan;
 
 /// An entry of `[[clients]]`; see [`client()`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Client {
     id: String,
     work: Option<ClientWorkload>,
@@ -74,10 +75,12 @@ impl Client {
 /// The workload of a client: the result of [`produce`], [`consume`], [`write()`], [`read`],
 /// [`lock`], [`watch`], [`sequence`] or [`multi`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Workload(ClientWorkload);
 
 /// The load and the settings of a producer; see [`produce`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Producer(ProducerWorkload);
 
 /// Produces to a topic: by default ten single-record batches per second, with `acks=all`.
@@ -112,73 +115,62 @@ impl Producer {
 
     /// Sets a Kafka property that has no method of its own, such as `reconnect.backoff.ms`. If the
     /// model does not simulate it, only the real Java client receives it.
-    #[must_use]
     pub fn property(mut self, name: &str, value: impl ToString) -> Self {
         self.0.properties.set(name, value);
         self
     }
 
     /// `retries`
-    #[must_use]
     pub fn retries(self, count: u32) -> Self {
         self.property(client::RETRIES.name, count)
     }
 
     /// `retry.backoff.ms`
-    #[must_use]
     pub fn retry_backoff(mut self, span: impl Into<TimeSpan>) -> Self {
         self.0.properties.set_time(&client::RETRY_BACKOFF, span.into().0);
         self
     }
 
     /// `linger.ms`
-    #[must_use]
     pub fn linger(mut self, span: impl Into<TimeSpan>) -> Self {
         self.0.properties.set_time(&client::LINGER, span.into().0);
         self
     }
 
     /// `delivery.timeout.ms`
-    #[must_use]
     pub fn delivery_timeout(mut self, span: impl Into<TimeSpan>) -> Self {
         self.0.properties.set_time(&client::DELIVERY_TIMEOUT, span.into().0);
         self
     }
 
     /// `request.timeout.ms`
-    #[must_use]
     pub fn request_timeout(mut self, span: impl Into<TimeSpan>) -> Self {
         self.0.properties.set_time(&client::REQUEST_TIMEOUT, span.into().0);
         self
     }
 
     /// `max.in.flight.requests.per.connection`
-    #[must_use]
     pub fn in_flight(self, count: u32) -> Self {
         self.property(client::IN_FLIGHT.name, count)
     }
 
     /// `batch.size`
-    #[must_use]
     pub fn batch_size(self, bytes: u32) -> Self {
         self.property(client::BATCH_SIZE.name, bytes)
     }
 
     /// `buffer.memory`
-    #[must_use]
     pub fn buffer_memory(self, bytes: u64) -> Self {
         self.property(client::BUFFER_MEMORY.name, bytes)
     }
 
     /// `max.block.ms`
-    #[must_use]
     pub fn max_block(mut self, span: impl Into<TimeSpan>) -> Self {
         self.0.properties.set_time(&client::MAX_BLOCK, span.into().0);
         self
     }
 
     /// `metadata.max.age.ms`
-    #[must_use]
     pub fn metadata_max_age(mut self, span: impl Into<TimeSpan>) -> Self {
         self.0.properties.set_time(&client::METADATA_MAX_AGE, span.into().0);
         self
@@ -186,38 +178,32 @@ impl Producer {
 
     /// Writes in transactions, with the client's name as `transactional.id`. The other transaction
     /// methods imply this.
-    #[must_use]
     pub fn transactional(self) -> Self {
         self.with_transactions(|_| {})
     }
 
     /// `transactional.id`
-    #[must_use]
     pub fn transactional_id(self, id: &str) -> Self {
         self.with_transactions(|config| config.id = Some(id.to_owned()))
     }
 
     /// `transaction.timeout.ms`
-    #[must_use]
     pub fn transaction_timeout(self, span: impl Into<TimeSpan>) -> Self {
         self.with_transactions(|config| config.timeout = span.into().0)
     }
 
     /// The time from the first record of a transaction to its commit.
-    #[must_use]
     pub fn commit_after(self, span: impl Into<TimeSpan>) -> Self {
         self.with_transactions(|config| config.duration = span.into().0)
     }
 
     /// Aborts every nth transaction.
-    #[must_use]
     pub fn abort_every(self, count: u64) -> Self {
         self.with_transactions(|config| config.abort_every = Some(count))
     }
 
     /// The transaction protocol version: 1 for an older client that does not support version 2
     /// (KIP-890).
-    #[must_use]
     pub fn transaction_version(self, version: u8) -> Self {
         self.with_transactions(|config| config.version = Some(version))
     }
@@ -240,6 +226,7 @@ impl Producer {
 
 /// The settings of a consumer; see [`consume`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Consumer(ConsumerWorkload);
 
 /// Consumes a topic, by default all of it from the beginning.
@@ -273,62 +260,53 @@ impl Consumer {
 
     /// Sets a Kafka property that has no method of its own, such as `reconnect.backoff.ms`. If the
     /// model does not simulate it, only the real Java client receives it.
-    #[must_use]
     pub fn property(mut self, name: &str, value: impl ToString) -> Self {
         self.0.properties.set(name, value);
         self
     }
 
     /// `request.timeout.ms`
-    #[must_use]
     pub fn request_timeout(mut self, span: impl Into<TimeSpan>) -> Self {
         self.0.properties.set_time(&client::REQUEST_TIMEOUT, span.into().0);
         self
     }
 
     /// `metadata.max.age.ms`
-    #[must_use]
     pub fn metadata_max_age(mut self, span: impl Into<TimeSpan>) -> Self {
         self.0.properties.set_time(&client::METADATA_MAX_AGE, span.into().0);
         self
     }
 
     /// `session.timeout.ms`
-    #[must_use]
     pub fn session_timeout(mut self, span: impl Into<TimeSpan>) -> Self {
         self.0.properties.set_time(&client::GROUP_SESSION_TIMEOUT, span.into().0);
         self
     }
 
     /// `heartbeat.interval.ms`
-    #[must_use]
     pub fn heartbeat_interval(mut self, span: impl Into<TimeSpan>) -> Self {
         self.0.properties.set_time(&client::HEARTBEAT_INTERVAL, span.into().0);
         self
     }
 
     /// `auto.commit.interval.ms`
-    #[must_use]
     pub fn commit_interval(mut self, span: impl Into<TimeSpan>) -> Self {
         self.0.properties.set_time(&client::COMMIT_INTERVAL, span.into().0);
         self
     }
 
     /// `max.poll.records`
-    #[must_use]
     pub fn max_poll_records(self, count: u32) -> Self {
         self.property(client::MAX_POLL_RECORDS.name, count)
     }
 
     /// `max.poll.interval.ms`
-    #[must_use]
     pub fn max_poll_interval(mut self, span: impl Into<TimeSpan>) -> Self {
         self.0.properties.set_time(&client::MAX_POLL_INTERVAL, span.into().0);
         self
     }
 
     /// Whether each member has its own name as `group.instance.id`.
-    #[must_use]
     pub fn static_membership(mut self, is_set: bool) -> Self {
         self.0.is_static = is_set;
         self.0.instance_id = None;
@@ -336,7 +314,6 @@ impl Consumer {
     }
 
     /// `group.instance.id`
-    #[must_use]
     pub fn instance_id(mut self, id: &str) -> Self {
         self.0.is_static = true;
         self.0.instance_id = Some(id.to_owned());
@@ -350,6 +327,7 @@ fn znode_interval(span: impl Into<TimeSpan>) -> Duration {
 
 /// The workload of [`write()`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Write {
     path: String,
     every: Duration,
@@ -375,6 +353,7 @@ impl Write {
 
 /// The workload of [`read`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Read {
     path: String,
     every: Duration,
@@ -397,6 +376,7 @@ impl Read {
 
 /// The workload of [`lock`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Lock {
     path: String,
     queued: bool,
@@ -419,6 +399,7 @@ impl Lock {
 
 /// The workload of [`watch`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Watch {
     path: String,
     children: bool,
@@ -438,6 +419,7 @@ impl Watch {
 
 /// The workload of [`sequence`] or [`multi`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Repeated {
     path: String,
     every: Duration,

@@ -21,6 +21,7 @@ const INJECTED: &str = "injected-bugs";
 
 /// `[cluster]`; see [`cluster()`].
 #[derive(Clone, Debug, Default)]
+#[must_use]
 pub struct Cluster {
     /// The section, except for its source and broker count, which `finish` fills in.
     section: ClusterSection,
@@ -109,7 +110,6 @@ impl Cluster {
 
     /// Kills and restarts a broker that takes longer than this to start, or that stops responding
     /// for this long.
-    #[must_use]
     pub fn liveness_probe(mut self, fails_after: impl Into<TimeSpan>) -> Self {
         let startup_timeout =
             self.section.hardware.liveness_probe.and_then(|probe| probe.startup_timeout);
@@ -121,7 +121,6 @@ impl Cluster {
 
     /// Gives a broker this long to start, regardless of [`Self::liveness_probe`]. Without a
     /// liveness probe, it also sets one with the same timeout.
-    #[must_use]
     pub fn startup_timeout(mut self, timeout: impl Into<TimeSpan>) -> Self {
         let timeout = timeout.into().0;
         let probe = cluster::LivenessProbe { fails_after: timeout, startup_timeout: None };
@@ -130,7 +129,6 @@ impl Cluster {
     }
 
     /// The Kafka version. Must be the name of a modelled release, such as `3.9`.
-    #[must_use]
     pub fn kafka_version(mut self, name: &str) -> Self {
         let releases = KafkaRelease::all().map(|release| (release.name(), release));
         self.section.kafka_version = self.find_release("kafka-version", name, releases);
@@ -138,7 +136,6 @@ impl Cluster {
     }
 
     /// The ZooKeeper version. Must be the name of a modelled release, such as `3.4.14`.
-    #[must_use]
     pub fn zookeeper_version(mut self, name: &str) -> Self {
         let releases = ZooKeeperRelease::all().map(|release| (release.name(), release));
         self.section.zookeeper_version = self.find_release("zookeeper-version", name, releases);
@@ -157,14 +154,12 @@ impl Cluster {
     }
 
     /// Adds a zone, given the names or patterns of its nodes.
-    #[must_use]
     pub fn zone(mut self, name: &str, nodes: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.section.zones.insert(name.to_owned(), located_names(nodes));
         self
     }
 
     /// Adds a topic that exists before the clients start.
-    #[must_use]
     pub fn topic(mut self, topic: Topic) -> Self {
         if topic.is_best_effort {
             self.section.best_effort_topics.push(topic.name.clone());
@@ -174,61 +169,52 @@ impl Cluster {
     }
 
     /// Sets a `zoo.cfg` property on every server.
-    #[must_use]
     pub fn zookeeper_config(mut self, key: &str, value: impl Into<Setting>) -> Self {
         self.section.zookeeper_config.insert(key.to_owned(), value.into().for_zookeeper().into());
         self
     }
 
     /// Sets a `server.properties` property on every broker and controller.
-    #[must_use]
     pub fn kafka_config(mut self, key: &str, value: impl Into<Setting>) -> Self {
         self.section.kafka_config.insert(key.to_owned(), value.into().for_kafka().into());
         self
     }
 
     /// Sets a `server.properties` property on every KRaft controller.
-    #[must_use]
     pub fn controller_config(mut self, key: &str, value: impl Into<Setting>) -> Self {
         self.section.controller_config.insert(key.to_owned(), value.into().for_kafka().into());
         self
     }
 
     /// Overrides a version-specific KRaft behaviour (`kraft-mechanisms`).
-    #[must_use]
     pub fn kraft_mechanism(mut self, key: &str, word: &str) -> Self {
         take(self.section.kraft_mechanisms.set(key, word), &mut self.errors);
         self
     }
 
     /// Overrides a version-specific ZooKeeper behaviour (`zookeeper-mechanisms`).
-    #[must_use]
     pub fn zookeeper_mechanism(mut self, key: &str, word: &str) -> Self {
         take(self.section.zookeeper_mechanisms.set(key, word), &mut self.errors);
         self
     }
 
     /// Overrides a version-specific broker behaviour (`kafka-mechanisms`).
-    #[must_use]
     pub fn kafka_mechanism(mut self, key: &str, word: &str) -> Self {
         take(self.section.kafka_mechanisms.set(key, word), &mut self.errors);
         self
     }
 
     /// Injects a bug into the KRaft quorum or controller (`injected-bugs`).
-    #[must_use]
     pub fn kraft_bug(self, name: &str) -> Self {
         self.kraft_mechanism(INJECTED, name)
     }
 
     /// Injects a bug into the ZooKeeper servers (`injected-bugs`).
-    #[must_use]
     pub fn zookeeper_bug(self, name: &str) -> Self {
         self.zookeeper_mechanism(INJECTED, name)
     }
 
     /// Injects a bug into the brokers (`injected-bugs`).
-    #[must_use]
     pub fn kafka_bug(self, name: &str) -> Self {
         self.kafka_mechanism(INJECTED, name)
     }
@@ -274,6 +260,7 @@ impl Cluster {
 
 /// A topic; see [`topic`].
 #[derive(Clone, Debug, Default)]
+#[must_use]
 pub struct Topic {
     name: String,
     partitions: Option<i32>,
@@ -305,13 +292,11 @@ impl Topic {
     }
 
     /// `min.insync.replicas`
-    #[must_use]
     pub fn min_insync_replicas(self, count: u32) -> Self {
         self.config(MIN_INSYNC, count)
     }
 
     /// Sets a topic config.
-    #[must_use]
     pub fn config(mut self, key: &str, value: impl Into<Setting>) -> Self {
         self.config.insert(key.to_owned(), value.into().for_kafka());
         self

@@ -2,14 +2,17 @@
 
 use super::support::{Errors, collect_errors, setters, take};
 use super::{ClientOperation, ConditionArg, Nodes};
+use crate::condition::StatedCondition;
 use crate::expect::{
     Expectations, ExpectedOutage, ExpectedRecovery, LossCause, LossEntry, OutageEnd, RecoveryPhase,
     find_known,
 };
+use crate::file_context::{Located, Span};
 use crate::time::{DurationRange, TimePoint, TimeSpan, Window};
 
 /// One entry of `[expect]`.
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Expectation(Entry);
 
 #[derive(Clone, Debug)]
@@ -31,11 +34,11 @@ enum Entry {
 }
 
 impl Expectation {
-    pub(super) fn add_to(self, expect: &mut Expectations, errors: &mut Errors) {
+    pub(super) fn add_to(self, expect: &mut Expectations, span: &Span, errors: &mut Errors) {
         match self.0 {
             Entry::Outage(outage) => {
                 expect.lists_outages = true;
-                expect.outages.extend(outage.finish(errors));
+                expect.outages.extend(outage.finish(span, errors));
             }
             Entry::NoOtherOutages => expect.lists_outages = true,
             Entry::MaxOutage(limit) => {
@@ -44,20 +47,22 @@ impl Expectation {
             Entry::NoDataLoss => expect.denies_data_loss = true,
             Entry::NoDuplicates => expect.denies_duplicates = true,
             Entry::Eventually(condition, window) => {
-                expect.eventually.extend(take(condition.0, errors).zip(Some(window.into())));
+                expect
+                    .eventually
+                    .extend(stated(condition, span, errors).zip(Some(located(window, span))));
             }
             Entry::Throughout(Throughout { condition, is_true, window }) => {
                 let entries = if is_true { &mut expect.always } else { &mut expect.never };
-                entries.extend(take(condition.0, errors).zip(Some(window.into())));
+                entries.extend(stated(condition, span, errors).zip(Some(located(window, span))));
             }
-            Entry::Finally(condition) => expect.finally.extend(take(condition.0, errors)),
+            Entry::Finally(condition) => expect.finally.extend(stated(condition, span, errors)),
             Entry::Sometimes(coverage_point) => expect.sometimes.push(coverage_point),
             Entry::Loss(entry) => expect.allowed_losses.push(entry),
             Entry::MetadataLoss => expect.allows_metadata_loss = true,
-            Entry::Recovery(recovery) => expect.recovery = recovery.finish(errors),
+            Entry::Recovery(recovery) => expect.recovery = recovery.finish(span, errors),
             Entry::RecoveryPhase(recovery, probes) => {
                 expect.recovery_phase =
-                    recovery.finish(errors).map(|goal| RecoveryPhase { goal, probes });
+                    recovery.finish(span, errors).map(|goal| RecoveryPhase { goal, probes });
             }
             Entry::Known(name) => {
                 let found = collect_errors(errors, |cx| find_known(&name.into(), cx));
@@ -65,6 +70,16 @@ impl Expectation {
             }
         }
     }
+}
+
+fn stated(condition: ConditionArg, span: &Span, errors: &mut Errors) -> Option<StatedCondition> {
+    let mut stated = take(condition.0, errors)?;
+    stated.text.span = span.clone();
+    Some(stated)
+}
+
+fn located(window: Window, span: &Span) -> Located<Window> {
+    Located { value: window, span: span.clone() }
 }
 
 fn window_after(start: impl Into<TimePoint>, length: impl Into<TimeSpan>) -> Window {
@@ -94,6 +109,7 @@ pub fn no_outages() -> Expectation {
 
 /// An expected outage whose start window is not set yet; see [`outage`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct OutageOf(ClientOperation);
 
 /// Expects an outage of a client operation, such as `"produce(shop)"`. Any outage that is not
@@ -122,6 +138,7 @@ impl OutageOf {
 
 /// An expected outage; see [`outage`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Outage {
     operation: ClientOperation,
     is_required: bool,
@@ -141,25 +158,26 @@ impl Outage {
     }
 
     /// The outage ends at this time or earlier.
-    #[must_use]
     pub fn ends_by(self, time: impl Into<TimePoint>) -> Self {
         self.ends(TimePoint::START..=time.into())
     }
 
     /// The outage lasts until the end of the run.
-    #[must_use]
     pub fn never_ends(self) -> Self {
         Self { closes: OutageEnd::Never, ..self }
     }
 
-    fn finish(self, errors: &mut Errors) -> Option<ExpectedOutage> {
+    fn finish(mut self, span: &Span, errors: &mut Errors) -> Option<ExpectedOutage> {
+        if let OutageEnd::Within(window) = &mut self.closes {
+            window.span = span.clone();
+        }
         let (work, clients) = take(self.operation.0, errors)?;
         Some(ExpectedOutage {
             text: format!("{work}({})", clients.join(", ")),
             work: work.to_owned(),
             clients,
             must: self.is_required,
-            opens: self.opens.into(),
+            opens: located(self.opens, span),
             closes: self.closes,
             lasts: self.lasts,
         })
@@ -174,6 +192,7 @@ impl From<Outage> for Expectation {
 
 /// An expected condition whose deadline is not set yet; see [`eventually`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Eventually(ConditionArg);
 
 /// Expects the condition to become true before a deadline.
@@ -195,6 +214,7 @@ impl Eventually {
 
 /// A condition that is evaluated after every event; see [`always`] and [`never()`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Throughout {
     condition: ConditionArg,
     is_true: bool,
@@ -226,6 +246,7 @@ impl From<Throughout> for Expectation {
 
 /// The expectation that [`recovers`] creates.
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Recovery {
     nodes: Nodes,
     within: Window,
@@ -256,10 +277,10 @@ impl Recovery {
         Expectation(Entry::RecoveryPhase(self, probes))
     }
 
-    fn finish(self, errors: &mut Errors) -> Option<ExpectedRecovery> {
+    fn finish(self, span: &Span, errors: &mut Errors) -> Option<ExpectedRecovery> {
         let Self { nodes, within, follows_last_step, ends_run } = self;
         let nodes = take(nodes.0, errors)?;
-        Some(ExpectedRecovery { nodes, within: within.into(), follows_last_step, ends_run })
+        Some(ExpectedRecovery { nodes, within: located(within, span), follows_last_step, ends_run })
     }
 
     setters! {

@@ -56,8 +56,9 @@ pub mod kind {
 /// An entry of `steps`. It needs a trigger: [`Step::at`], [`Step::every`], [`Step::when`],
 /// [`Step::on`], [`Step::request`] or [`Step::response`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Step<Kind = kind::General> {
-    id: Option<String>,
+    pub(super) id: Option<String>,
     time: TimeKeys,
     action: Action,
     undo_after: Option<machine::Duration>,
@@ -121,14 +122,12 @@ impl<Kind> Step<Kind> {
     }
 
     /// Fires as soon as this condition is true.
-    #[must_use]
     pub fn when(mut self, condition: impl Into<ConditionArg>) -> Self {
         self.time.when = take(condition.into().0, &mut self.errors);
         self
     }
 
     /// Replaces the step's trigger, so that it fires at the start of the run.
-    #[must_use]
     pub fn immediately(self) -> Self {
         Self { time: TimeKeys::default(), ..self }.at(TimePoint::START)
     }
@@ -168,29 +167,31 @@ impl<Kind> Step<Kind> {
     }
 }
 
+impl<Kind: Clone> From<&Step<Kind>> for Step<Kind> {
+    fn from(step: &Self) -> Self {
+        step.clone()
+    }
+}
+
 impl<Kind: kind::StartsNodes> Step<Kind> {
     /// The Kafka version with which the nodes start, such as `4.0`.
-    #[must_use]
     pub fn kafka_version(self, name: &str) -> Self {
         self.with_change(|change| change.kafka_version = Some(name.to_owned()))
     }
 
     /// Sets a `server.properties` property before the nodes start.
-    #[must_use]
     pub fn kafka_config(self, key: &str, value: impl Into<Setting>) -> Self {
         let value = Some(value.into().for_kafka());
         self.with_change(|change| _ = change.kafka_config.insert(key.to_owned(), value))
     }
 
     /// Changes a `zoo.cfg` setting before the servers start.
-    #[must_use]
     pub fn zookeeper_config(self, key: &str, value: impl Into<Setting>) -> Self {
         let value = Some(value.into().for_zookeeper());
         self.with_change(|change| _ = change.zookeeper_config.insert(key.to_owned(), value))
     }
 
     /// Removes a property from `server.properties` or `zoo.cfg` before the nodes start.
-    #[must_use]
     pub fn remove_config(self, key: &str) -> Self {
         if crate::zoo_cfg::is_supported(key) {
             return self.with_change(|change| _ = change.zookeeper_config.insert(key.into(), None));
@@ -199,13 +200,11 @@ impl<Kind: kind::StartsNodes> Step<Kind> {
     }
 
     /// Whether the nodes get a new IP address.
-    #[must_use]
     pub fn new_address(self, is_set: bool) -> Self {
         self.with_change(|change| change.has_new_address = is_set)
     }
 
     /// The migration phase for which the nodes are configured.
-    #[must_use]
     pub fn mode(self, mode: MetadataMode) -> Self {
         self.with_change(|change| change.mode = Some(mode))
     }
@@ -218,61 +217,51 @@ impl<Kind: kind::StartsNodes> Step<Kind> {
 
 impl Step<kind::Roll> {
     /// The order in which the nodes are restarted.
-    #[must_use]
     pub fn order(self, order: RollOrder) -> Self {
         self.with_roll(|roll| roll.order = order)
     }
 
     /// The condition to wait for before stopping each node.
-    #[must_use]
     pub fn gate(self, gate: Gate) -> Self {
         self.with_roll(|roll| roll.gate = gate)
     }
 
     /// The time from SIGTERM to SIGKILL.
-    #[must_use]
     pub fn grace_period(self, span: impl Into<TimeSpan>) -> Self {
         self.with_roll(|roll| roll.grace_period = Some(span.into().0))
     }
 
     /// Whether each node restarts with an empty disk.
-    #[must_use]
     pub fn wipe(self, is_set: bool) -> Self {
         self.with_roll(|roll| roll.wipes = is_set)
     }
 
     /// The pause after each start.
-    #[must_use]
     pub fn sleep(self, span: impl Into<TimeSpan>) -> Self {
         self.with_roll(|roll| roll.sleep = span.into().0)
     }
 
     /// The condition to wait for after starting each node.
-    #[must_use]
     pub fn wait_for(self, gate: Gate) -> Self {
         self.with_roll(|roll| roll.wait_for = gate)
     }
 
     /// The time between two evaluations of a gate.
-    #[must_use]
     pub fn interval(self, span: impl Into<TimeSpan>) -> Self {
         self.with_roll(|roll| roll.interval = span.into().0)
     }
 
     /// Gives up waiting for a node after this time (`timeout`).
-    #[must_use]
     pub fn wait_timeout(self, span: impl Into<TimeSpan>) -> Self {
         self.with_roll(|roll| roll.timeout = Some(span.into().0))
     }
 
     /// Whether the rolling restart continues after a timeout.
-    #[must_use]
     pub fn ignore_errors(self, is_set: bool) -> Self {
         self.with_roll(|roll| roll.ignores_errors = is_set)
     }
 
     /// Replaces the set of nodes to restart.
-    #[must_use]
     pub fn nodes(self, nodes: impl Into<Nodes>) -> Self {
         self.with_targets(nodes)
     }
@@ -288,25 +277,21 @@ impl Step<kind::Roll> {
 
 impl<Kind: kind::RunsTool> Step<Kind> {
     /// `--bootstrap-server`. The default is all brokers.
-    #[must_use]
     pub fn bootstrap(self, addresses: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.with_admin(|admin| admin.bootstrap = addresses.into_iter().map(Into::into).collect())
     }
 
     /// The timeout of the command.
-    #[must_use]
     pub fn timeout(self, span: impl Into<TimeSpan>) -> Self {
         self.with_admin(|admin| admin.timeout = Some(span.into().0))
     }
 
     /// The exit code that the command must return.
-    #[must_use]
     pub fn expect_exit(self, code: u8) -> Self {
         self.with_admin(|admin| admin.expect_exit = Some(code.into()))
     }
 
     /// Adds a string that the command's output must contain.
-    #[must_use]
     pub fn expect_output(self, text: &str) -> Self {
         self.with_admin(|admin| admin.expected_output.push(text.to_owned()))
     }
@@ -322,7 +307,6 @@ impl<Kind: kind::RunsTool> Step<Kind> {
 
 impl Step<kind::Reassignment> {
     /// The first partition that the replica lists apply to, or the only partition to cancel.
-    #[must_use]
     pub fn partition(self, first: i32) -> Self {
         self.with_admin(|admin| {
             if let AdminToolCommand::ReassignPartitions { replicas, .. } = &mut admin.command {
@@ -335,7 +319,6 @@ impl Step<kind::Reassignment> {
 
     /// Whether to send the admin client request directly. Such a request may name brokers that are
     /// down, which the command-line tool rejects.
-    #[must_use]
     pub fn admin_client(self, is_set: bool) -> Self {
         self.with_admin(|admin| {
             if let AdminToolCommand::ReassignPartitions { is_admin_client, .. } = &mut admin.command
@@ -346,7 +329,6 @@ impl Step<kind::Reassignment> {
     }
 
     /// Limits the reassignment to this many bytes per second for each broker.
-    #[must_use]
     pub fn throttle(self, bytes: u64) -> Self {
         self.with_admin(|admin| {
             if let AdminToolCommand::ReassignPartitions { throttle, .. } = &mut admin.command {
@@ -358,6 +340,7 @@ impl Step<kind::Reassignment> {
 
 /// The request that a step waits for; see [`request`].
 #[derive(Clone, Debug)]
+#[must_use]
 pub struct Request {
     pub(super) api: Api,
     sender: Option<String>,

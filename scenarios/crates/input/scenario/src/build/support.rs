@@ -31,7 +31,6 @@ macro_rules! setters {
     ($($(#[$about:meta])* $method:ident($argument:ident: $type:ty)
         => $($field:tt).+ = $value:expr;)*) => {$(
         $(#[$about])*
-        #[must_use]
         pub fn $method(mut self, $argument: $type) -> Self {
             self.$($field).+ = $value;
             self

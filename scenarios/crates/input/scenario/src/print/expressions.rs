@@ -62,6 +62,7 @@ impl Display for Selector {
             Self::Servers => f.write_str("zk.servers"),
             Self::Controllers => f.write_str("controllers"),
             Self::Brokers => f.write_str("brokers"),
+            Self::Broker(id) => write!(f, "broker({id})"),
             Self::Clients => f.write_str("clients"),
             Self::Nodes(names) => Self::nodes(names).fmt(f),
             Self::Role { role, seen_by } => write!(f, "{role}{}", SeenBy(seen_by.as_deref())),

@@ -46,6 +46,7 @@ fn selectors() -> impl Strategy<Value = Selector> {
         Selector::Servers,
         Selector::Controllers,
         Selector::Brokers,
+        Selector::Broker(2),
         Selector::Clients,
         Selector::InState(NodeState::Following, QuorumName::Controller),
         Selector::InState(NodeState::Looking, QuorumName::Zk),
