@@ -195,8 +195,10 @@ pub fn load(path: &Path) -> (Scenario, Cluster) {
 }
 
 /// Serialises a scenario builder to TOML. Panics if the scenario is invalid.
-pub fn text_of(builder: &scenario::build::Builder) -> String {
-    let scenario = Scenario::try_from(builder.clone()).expect("the builder arguments are valid");
+pub fn text_of(
+    builder: &(impl Clone + TryInto<Scenario, Error = scenario::ScenarioError>),
+) -> String {
+    let scenario = builder.clone().try_into().expect("the builder arguments are valid");
     assert_eq!(scenario.validate(), Ok(()));
     scenario.to_toml()
 }

@@ -207,6 +207,6 @@ fn the_read_back_of_a_healthy_cluster_has_all_groups() {
         }
     };
     let mut observer = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
-    _ = tests::run_observed(source, "groups", 1, &mut observer);
+    tests::run_observed(source, "groups", 1, &mut observer);
     assert!(has_all_groups);
 }

@@ -10,6 +10,7 @@
 mod aborted_transactions;
 mod assignors;
 mod consumer_coordinator;
+pub mod embedded;
 mod fetch_session;
 mod group_member;
 mod membership_manager;
@@ -37,10 +38,11 @@ use crate::pipeline::Pipeline;
 use crate::{ClientConfig, ConsumerConfig, Cx, GroupProtocol, KafkaClientView, errors};
 pub use aborted_transactions::AbortedTransactions;
 use consumer_coordinator::ConsumerCoordinator;
+use embedded::Caller;
 use fetch_session::FetchSessionHandler;
 use group_member::{
     Application, AssignmentChange, CommittedOffset, GroupMember, GroupRequest, Membership,
-    next_after,
+    Positions, next_after,
 };
 pub use group_member::{coordinator_connection, error_of as group_error_of};
 use membership_manager::MembershipManager;
@@ -63,6 +65,8 @@ enum ConsumerRequest {
     /// Each partition is paired with the position being validated.
     OffsetForLeaderEpoch(Vec<(i32, FetchPosition)>),
     Group(GroupRequest),
+    /// An OffsetCommit request for `commitSync`.
+    ManualCommit,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,6 +141,8 @@ pub struct Consumer {
     application: PollLoop,
     fetches_by_topic_id: bool,
     pipeline: Option<Box<Pipeline>>,
+    /// Present only in an embedded consumer.
+    caller: Option<Box<Caller>>,
 }
 
 impl Consumer {
@@ -170,6 +176,7 @@ impl Consumer {
         Self {
             topic: m::TopicName(topic),
             pipeline: pipeline.map(Box::new),
+            caller: None,
             group,
             application: PollLoop::default(),
             fetches_by_topic_id: client.release.has_api(Api::Fetch, FetchRequest::TOPIC_IDS_SINCE),
@@ -219,6 +226,9 @@ impl Consumer {
         if self.group.is_some() {
             has_changed |= self.poll_group(cx);
         }
+        if let Some(caller) = &self.caller {
+            has_changed = caller.awaits_records();
+        }
         if self.config.processing_time > Duration::ZERO {
             next = next.min(self.poll_slowly(has_changed, cx));
         } else if has_changed && self.may_consume() {
@@ -253,6 +263,7 @@ impl Consumer {
 
     fn is_polling(&self, now: Instant) -> bool {
         !self.application.is_busy(now)
+            && self.caller.as_ref().is_none_or(|caller| caller.is_polling)
             && self.pipeline.as_ref().is_none_or(|pipeline| !pipeline.is_blocked(now))
     }
 
@@ -360,7 +371,7 @@ impl Consumer {
         let now = cx.now();
         let is_polling = self.is_polling(now);
         self.application.set_polling(is_polling, now);
-        let Self { group: Some(group), client, assigned, pipeline, .. } = self else {
+        let Self { group: Some(group), client, assigned, pipeline, caller, .. } = self else {
             return false;
         };
         if let Some(coordinator) = group.membership().coordinator {
@@ -383,13 +394,7 @@ impl Consumer {
                 pipeline.set_generation(member.generation);
             }
         }
-        let positions = || {
-            let positions = assigned.iter().filter_map(|(partition, assigned)| {
-                let position = assigned.fetch_state.position()?;
-                Some((*partition, (position.offset, position.offset_epoch)))
-            });
-            positions.collect()
-        };
+        let positions = || consumed_positions(assigned, caller.as_deref());
         let is_settled =
             is_polling && pipeline.as_ref().is_none_or(|pipeline| pipeline.is_flushed());
         let application = Application { is_polling, is_settled, positions: &positions };
@@ -412,6 +417,12 @@ impl Consumer {
     ) {
         let Some(group) = &mut self.group else { return };
         let code = group.membership_mut().response_received(request, &response, cx);
+        if let Some(caller) = &mut self.caller
+            && embedded::is_fatal(code)
+        {
+            caller.fatal_error = Some(ErrorCode(code));
+            return;
+        }
         if let Response::FindCoordinator(body) = &response
             && code == error::NONE
         {
@@ -495,8 +506,24 @@ impl Consumer {
         self.awaiting_validation.retain(|partition| !is_gone(*partition));
         self.partition_timers.retain(|(_, partition)| !is_gone(*partition));
         self.application.buffer.retain(|fetch| !is_gone(fetch.partition));
+        if let Some(caller) = &mut self.caller {
+            caller.discard(|record| is_gone(record.partition));
+        }
         gone
     }
+}
+
+/// The offsets that follow the records that the application has received.
+fn consumed_positions(
+    assigned: &SortedMap<i32, AssignedPartition>,
+    caller: Option<&Caller>,
+) -> Positions {
+    let positions = assigned.iter().filter_map(|(partition, assigned)| {
+        let position = assigned.fetch_state.position()?;
+        let unread = caller.and_then(|caller| caller.first_unread(*partition));
+        Some((*partition, unread.unwrap_or((position.offset, position.offset_epoch))))
+    });
+    positions.collect()
 }
 
 fn send_group_requests(
@@ -707,6 +734,9 @@ impl Consumer {
             (ConsumerRequest::Group(request), response) => {
                 self.handle_group_response(request, response, cx);
             }
+            (ConsumerRequest::ManualCommit, response) => {
+                self.manual_commit_ended(group_error_of(&response), cx);
+            }
             (ConsumerRequest::ListOffsets(mut partitions), Response::ListOffsets(response)) => {
                 for partition_response in response.topics.iter().flat_map(|topic| &topic.partitions)
                 {
@@ -759,6 +789,9 @@ impl Consumer {
                 let Some(group) = &mut self.group else { return };
                 group.membership_mut().request_ended(request, cx);
                 group.coordinator_failed(cx.now());
+            }
+            ConsumerRequest::ManualCommit => {
+                self.manual_commit_ended(error::COORDINATOR_NOT_AVAILABLE, cx);
             }
             ConsumerRequest::Fetch => {
                 self.fetch_failed(node, reason, cx);
@@ -958,6 +991,20 @@ impl Consumer {
                     continue;
                 }
             });
+            if let Some(caller) = &mut self.caller
+                && !is_hidden
+            {
+                let Ok(records) = record_batch::decompress_records(&all.slice_ref(bytes)) else {
+                    corrupt = Some(base);
+                    break;
+                };
+                caller.add_unread(
+                    partition,
+                    position.offset,
+                    header.partition_leader_epoch,
+                    records,
+                );
+            }
             let partition = self.partition(partition);
             let mut records = if is_hidden { 0 } else { header.record_count.unsigned_abs() };
             let mut next = header.next_offset();
@@ -1103,6 +1150,9 @@ impl Consumer {
             .get_mut(&partition)
             .expect("the caller checked that the partition is assigned");
         assigned.fetch_state = FetchState::Fetching(position);
+        if let Some(caller) = &mut self.caller {
+            caller.discard(|record| record.partition == partition && record.offset >= offset.0);
+        }
         if let Some(reset) = reset {
             let partition = self.partition(partition);
             cx.emit(KafkaClientEvent::PositionSet { partition, offset, reset });

@@ -1,6 +1,9 @@
 //! Kafka clients as state machines: a producer, a consumer and the admin tools.
 //!
 //! Behaviour and defaults match the Java clients of the configured release.
+//!
+//! A [`Client`] runs a generated workload. [`EmbeddedProducer`] and [`EmbeddedConsumer`] are the
+//! same clients, driven by the calls of a user's code.
 
 mod admin;
 mod batch_generator;
@@ -9,6 +12,7 @@ mod consumer;
 pub mod describe;
 mod errors;
 pub mod event;
+mod kafka_error;
 mod metadata;
 mod network_client;
 mod pipeline;
@@ -28,7 +32,10 @@ use machine::{Context, Duration, Input, Instant, Machine, SortedMap, SortedSet};
 use serde::Serialize;
 
 pub use crate::batch_generator::Samples;
+pub use crate::consumer::embedded::{EmbeddedConsumer, Record};
 pub use crate::consumer::{AbortedTransactions, coordinator_connection, group_error_of};
+pub use crate::kafka_error::KafkaError;
+pub use crate::producer::embedded::{EmbeddedProducer, RecordMetadata};
 
 use crate::admin::metadata_quorum_command::MetadataQuorumCommand;
 use crate::event::KafkaClientEvent;

@@ -5,6 +5,8 @@
 //! and it does not catch up afterwards. If `max.block.ms` is set and expires, the application drops
 //! the record.
 
+pub mod embedded;
+
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -358,9 +360,15 @@ impl Producer {
         if batch.groups.is_empty() {
             return;
         }
-        let mut bytes = self.batch_generator.batch(&batch.groups);
+        let bytes = self.batch_generator.batch(&batch.groups);
         batch.records = self.config.records_per_batch.max(1) * batch.groups.len() as u32;
         batch.groups = Partitions::new();
+        self.set_bytes(batch, bytes, cx);
+    }
+
+    /// Adds the sequence number and the checksum to a serialised batch, and stores it in `batch`.
+    #[inline(always)]
+    fn set_bytes(&mut self, batch: &mut ProducerBatch, mut bytes: Vec<u8>, cx: &mut Cx<'_>) {
         if let Some(manager) = &mut self.transaction_manager {
             manager.maybe_update_epoch(batch, &self.accumulator);
             manager.assign_sequence(batch.partition, &mut bytes, batch.records);

@@ -297,6 +297,7 @@ picture-entries-lost = Committed entries lost: { $count }
 picture-faster = { $factor }× faster
 picture-fenced = fenced
 picture-goals = Goals
+picture-guest = guest
 picture-has-partition = has partition { $partition }
 picture-how-read-picture = How to read the picture
 picture-in-isr = in the ISR

@@ -306,6 +306,7 @@ lane-application = Application
 lane-brokers = Brokers
 lane-clients = Clients
 lane-controllers = Controllers
+lane-guests = Guests
 lane-lost-records = Lost records
 lane-partitions = Partitions
 lane-quorum = quorum

@@ -297,6 +297,7 @@ picture-entries-lost = 커밋 후 유실된 항목: { $count }개
 picture-faster = { $factor }배속
 picture-fenced = 펜싱됨
 picture-goals = 목표
+picture-guest = 게스트
 picture-has-partition = 파티션 { $partition } 담당
 picture-how-read-picture = 그림 읽는 법
 picture-in-isr = ISR에 있음

@@ -306,6 +306,7 @@ lane-application = 애플리케이션
 lane-brokers = 브로커
 lane-clients = 클라이언트
 lane-controllers = 컨트롤러
+lane-guests = 게스트
 lane-lost-records = 유실된 레코드
 lane-partitions = 파티션
 lane-quorum = 쿼럼

@@ -48,7 +48,8 @@ export function Cluster(props: ClusterProps) {
   const all = differences(recording, cursor.value);
   const selection = [selectedNode.value, selectedPartition.value].filter(Boolean);
   const notes = all.filter((note) => selection.every((name) => mentions(note, name)));
-  const nodes = recording.servers.length + recording.brokers.length + recording.clients.length;
+  const { servers, brokers, clients, guests } = recording;
+  const nodes = servers.length + brokers.length + clients.length + guests.length;
   // Links can only be blocked in the diagram.
   const hasTiles = props.isDense && nodes > DRAWN_NODES_MAX && !props.hands?.onLink;
   return (
@@ -80,8 +81,8 @@ function tileText({ look, role, note }: Node): string {
 /** One small tile per node. Clients are listed only if they are in trouble or selected. */
 function Tiles({ report, hands }: ClusterProps) {
   const nodes = nodesAt(report, cursor.value, { isLesson: false, featured: [], purposes: [] });
-  const isListed = ({ tier, look, id }: Node) =>
-    tier !== "clients" || look === "trouble" || id === hands?.selected;
+  const isListed = ({ tier, look, id, isGuest }: Node) =>
+    tier !== "clients" || isGuest || look === "trouble" || id === hands?.selected;
   return (
     <>
       <div class="gauges">

@@ -17,17 +17,21 @@ const known = computed(() => lastBefore(report.value.recording.events.at, horizo
 
 /** The indices of all events that match the search and the filter. */
 const matching = computed(() => {
-  const { events } = report.value.recording;
+  const { events, guests } = report.value.recording;
   const text = search.value.toLowerCase();
   const [node, partition] = [selectedNode.value, selectedPartition.value];
   const isSelected = (event: number) =>
     (!node || name(events, event) === node) &&
     (!partition || events.names[events.partition[event]!] === partition);
+  const isOfGuest = (event: number) => guests.some((guest) => guest.name === name(events, event));
   // Steps, outages and violations are the context of every node and partition.
   const isListed = (event: number) =>
     node || partition
       ? isSelected(event) || "!~x".includes(events.kinds[event]!)
-      : showsAll.value || isDecisive(events, event) || event === explained.value;
+      : showsAll.value ||
+        isDecisive(events, event) ||
+        isOfGuest(event) ||
+        event === explained.value;
   const matches = (event: number) =>
     isListed(event) &&
     (text === "" ||

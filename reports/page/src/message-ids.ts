@@ -250,6 +250,7 @@ export interface Variables {
   "picture-faster": "factor";
   "picture-fenced": never;
   "picture-goals": never;
+  "picture-guest": never;
   "picture-has-partition": "partition";
   "picture-how-read-picture": never;
   "picture-in-isr": never;

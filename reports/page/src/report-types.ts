@@ -225,9 +225,9 @@ repeats: number,
 last_sent: number, };
 
 /**
- * A process of the application under test.
+ * A process of the application under test, or a guest.
  */
-export type Instance = { name: string, 
+export type Instance = { name: string, host: number, 
 /**
  * The state from its first start onwards.
  */
@@ -384,7 +384,11 @@ partitions: Array<Partition>, clients: Array<Client>,
 /**
  * The processes of the application under test.
  */
-instances: Array<Instance>, steps: Array<Step>, cuts: Array<Cut>, 
+instances: Array<Instance>, 
+/**
+ * A test's guest programs.
+ */
+guests: Array<Instance>, steps: Array<Step>, cuts: Array<Cut>, 
 /**
  * The sample times that each [`Column`] refers to.
  */

@@ -17,6 +17,7 @@ export function decodeReport(report: Report): Report {
     recording.controller,
     recording.partitions,
     recording.clients,
+    recording.guests,
   ];
   while (open.length > 0) {
     const next = open.pop();

@@ -18,8 +18,8 @@ export function clearFilters(): void {
   selectedNode.value = selectedPartition.value = "";
 }
 
-function nodeNames({ servers, brokers, clients, instances }: Recording): string[] {
-  const nodes = [...instances, ...servers, ...brokers, ...clients];
+function nodeNames({ servers, brokers, clients, instances, guests }: Recording): string[] {
+  const nodes = [...instances, ...guests, ...servers, ...brokers, ...clients];
   return [...new Set(nodes.map((node) => node.name))];
 }
 

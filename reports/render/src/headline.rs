@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use report::run::{Outage, Run, Symptom, Work};
+use report::run::{Outage, Run, Symptom, Verdict, Work};
 use report::service::QuorumKind;
-use report::style::{first_names, format_length, group_digits, pluralize};
+use report::style::{first_names, format_length, format_seconds, group_digits, pluralize};
 use report::subject::Subject;
 
 use crate::impact_rows::{missed_commits, stall_text, unnoticed_acknowledgements};
@@ -38,6 +38,10 @@ pub fn headline(run: &Run) -> String {
     });
 
     let mut sentences = Vec::new();
+    if let Some(failure) = run.guest_failure() {
+        let message = failure.message.trim_end_matches('.');
+        sentences.push(format!("Guest failure at {}: {message}.", format_seconds(failure.at)));
+    }
     if impact.lost_metadata && impact.metadata_has_intact_copy {
         sentences.push("A majority of the voters lost their disks.".to_owned());
     } else if impact.lost_metadata {
@@ -53,17 +57,23 @@ pub fn headline(run: &Run) -> String {
     }
 
     if impact.outages.is_empty() && !run.clients.is_empty() {
+        // The requests of guests are not tracked.
+        let kind = if run.has_guests { "built-in " } else { "" };
         let text = if run.has_idle_clients() {
-            "No Kafka client completed a request."
+            format!("No {kind}Kafka client completed a request.")
         } else if !impact.commit_outages.is_empty() {
-            "Reads and writes continued."
+            "Reads and writes continued.".to_owned()
         } else {
-            "No client had an outage."
+            format!("No {kind}client had an outage.")
         };
-        sentences.push(text.to_owned());
+        sentences.push(text);
     }
     if sentences.is_empty() && run.violations.is_empty() && run.application.is_none() {
-        sentences.push("The cluster stayed available.".to_owned());
+        if !run.has_guests {
+            sentences.push("The cluster stayed available.".to_owned());
+        } else if run.verdict == Verdict::Pass {
+            sentences.push("No guest failed.".to_owned());
+        }
     }
 
     sentences.join(" ")

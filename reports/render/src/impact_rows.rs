@@ -492,10 +492,15 @@ fn records(run: &Run) -> Option<String> {
         || impact.lost_metadata;
     // After a violation, nothing reads the logs back.
     if !has_loss && run.main_violation().is_none_or(|violation| violation.is_about_outages()) {
-        let none = if impact.duplicated == 0 { "none lost or duplicated" } else { "none lost" };
+        let none = if impact.duplicated == 0 && !run.has_guests {
+            "none lost or duplicated"
+        } else {
+            "none lost"
+        };
         parts.insert(0, none.to_owned());
     }
-    parts.insert(0, format!("{} acknowledged", group_digits(acknowledged)));
+    let whose = if run.has_guests { " to built-in clients" } else { "" };
+    parts.insert(0, format!("{} acknowledged{whose}", group_digits(acknowledged)));
     Some(parts.join(", "))
 }
 
@@ -600,7 +605,7 @@ fn client_total(run: &Run, count: fn(&ClientSummary) -> u64) -> u64 {
 /// responses that an application receives are not counted, so its runs have none.
 pub(crate) fn unnoticed_acknowledgements(run: &Run) -> u64 {
     let is_uncommitted = run.impact.data_losses().all(|loss| loss.cause == ACKS_ONE_LOSS);
-    if run.application.is_some() || !is_uncommitted {
+    if run.application.is_some() || run.has_guests || !is_uncommitted {
         return 0;
     }
     run.impact.lost_records().saturating_sub(run.clients.iter().map(|client| client.lost).sum())

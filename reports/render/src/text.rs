@@ -3,8 +3,8 @@
 
 use report::known::UNEXPLAINED;
 use report::run::{
-    ClientSummary, ExemptPeriod, Expectation, ExpectationKind, ExpectationStatus, ReaderSummary,
-    Run, Verdict, Violation, Work,
+    ClientSummary, ExemptPeriod, Expectation, ExpectationKind, ExpectationStatus, InconclusiveKind,
+    InconclusiveReason, ReaderSummary, Run, Verdict, Violation, Work,
 };
 use report::run_data;
 use report::style::{
@@ -25,6 +25,7 @@ const IMPACT_ROWS_MAX: usize = 4;
 /// The short report lists at most this many causing steps, and as many events.
 const CAUSE_ROWS_MAX: usize = 4;
 const MITIGATIONS_MAX: usize = 2;
+const LOG_LINES_MAX: usize = 6;
 /// The maximum number of violations in the short report and in a test failure message. Later
 /// violations usually follow from the first.
 const VIOLATIONS_MAX: usize = 3;
@@ -69,8 +70,13 @@ pub fn short(run: &Run, style: &Style) -> String {
 /// The first part of the short report, which needs no diagnosis: the verdict, what limits it, the
 /// failures and the impact.
 pub fn result(run: &Run, style: &Style) -> String {
+    result_with_hint(run, style, "--verbose")
+}
+
+/// `hint` says where the omitted rows can be seen.
+fn result_with_hint(run: &Run, style: &Style, hint: &str) -> String {
     let mut writer = TextReport::new(run, style);
-    writer.failures();
+    writer.failures(hint);
     writer.known_issues();
     writer.inconclusive_reasons();
 
@@ -78,7 +84,7 @@ pub fn result(run: &Run, style: &Style) -> String {
     let (rows, omitted) = main_impact_rows(run, IMPACT_ROWS_MAX);
     match omitted {
         0 => writer.rows("Impact", &rows),
-        _ => writer.rows(&format!("Impact ({omitted} more with --verbose)"), &rows),
+        _ => writer.rows(&format!("Impact ({omitted} more with {hint})"), &rows),
     }
     writer.text
 }
@@ -91,12 +97,16 @@ pub fn explanation(run: &Run, style: &Style) -> String {
     writer.confirm();
 
     writer.text.push('\n');
-    writer.wrapped("Held: ", &held(run));
+    if let Some(held) = held(run) {
+        writer.wrapped("Held: ", &held);
+    }
     for exemption in exemption_groups(&run.exemptions, false) {
         writer.wrapped("Exempted: ", &exemption.summary());
     }
     let gaps = exemption_groups(&run.exempt_periods, false);
-    if let Some(widest) = gaps.iter().rev().max_by_key(|gap| gap.invariants.len()) {
+    if let Some(widest) = gaps.iter().rev().max_by_key(|gap| gap.invariants.len())
+        && run.guest_failure().is_none()
+    {
         let more = match gaps.len() - 1 {
             0 => String::new(),
             count => format!(" ({count} more with --verbose)"),
@@ -146,24 +156,33 @@ pub fn everything(run: &Run, style: &Style) -> String {
     writer.list("Notes", &run.remarks);
 
     writer.statistics();
-    writer.reproduce(std::slice::from_ref(&run.reproduce));
+    writer.confirm();
+    writer.text + &format!("\nReplay: {}\n", run.reproduce)
+}
+
+/// The report in the message of a failed test: [`short`] without what held, and with the last log
+/// lines of any guests. The test adds how to replay it.
+pub fn failure(run: &Run, style: &Style) -> String {
+    let mut writer =
+        TextReport { run, style, text: result_with_hint(run, style, "the HTML report") };
+    writer.rows(CAUSE, &cause_rows(run, &run.diagnoses, usize::MAX));
+    writer.rows(MITIGATION, &mitigation_rows(run, &run.diagnoses, MITIGATIONS_MAX));
+    if run.application.is_none() {
+        writer.rows("Last log lines of the guests", &guest_log_rows(run));
+    }
     writer.text
 }
 
-/// Formats a test failure message that explains why a run did not pass. `commands` reproduce the
-/// run.
-pub fn failure(run: &Run, commands: &[String], style: &Style) -> String {
-    let mut writer = TextReport::new(run, style);
-    let shown = run.violations.len().min(VIOLATIONS_MAX);
-    writer.violations(&run.violations[..shown]);
-    if run.violations.len() > shown {
-        writer.text.push_str(&format!("  and {} more\n", run.violations.len() - shown));
+fn guest_log_rows(run: &Run) -> Vec<Row> {
+    let end = run.violations.first().map_or(run.end(), |violation| violation.at);
+    let mut rows = Vec::new();
+    for entry in run_data::timeline(run).iter().rev() {
+        let at = report::time::duration(entry.at);
+        if entry.logger == Some("application") && at <= end && rows.len() < LOG_LINES_MAX {
+            rows.insert(0, Row::at(at, format!("{}: {}", entry.node, entry.message)));
+        }
     }
-    writer.known_issues();
-    writer.inconclusive_reasons();
-    writer.application();
-    writer.reproduce(commands);
-    writer.text
+    rows
 }
 
 /// Formats a run as one line: verdict, scenario, seed, fingerprint and the first failure.
@@ -209,6 +228,18 @@ pub(crate) fn first_reason(run: &Run) -> Option<String> {
     }
     let Violation { invariant, at, message, .. } = run.main_violation()?;
     Some(format!("{invariant} at {}: {message}", format_seconds(*at)))
+}
+
+/// The reasons why a run is inconclusive, except those that follow from a guest's failure.
+pub(crate) fn inconclusive_reasons(run: &Run) -> Vec<&InconclusiveReason> {
+    use InconclusiveKind::{ExpectationNotEvaluated, RecoveryNotEvaluated, RunAborted};
+    let mut reasons = Vec::from_iter(&run.inconclusive_reasons);
+    if run.guest_failure().is_some() && !run.is_complete {
+        reasons.retain(|reason| {
+            !matches!(reason.kind, RunAborted | ExpectationNotEvaluated | RecoveryNotEvaluated)
+        });
+    }
+    reasons
 }
 
 /// Builds a text report, which starts with the verdict.
@@ -272,19 +303,20 @@ impl<'r> TextReport<'r> {
 
     fn inconclusive_reasons(&mut self) {
         let title = if self.run.verdict == Verdict::Fail { "Not verified" } else { INCONCLUSIVE };
-        self.list(title, &self.run.inconclusive_reasons);
+        self.list(title, &inconclusive_reasons(self.run));
     }
 
-    /// Writes the first violations, one row each.
-    fn failures(&mut self) {
-        let violations = &self.run.violations;
+    /// Writes the first violations, one row each. A guest's failure is in the headline instead.
+    fn failures(&mut self, hint: &str) {
+        let mut violations = self.run.violations.clone();
+        violations.retain(|violation| !violation.is_guest_failure());
         let mut rows = Vec::new();
         for Violation { invariant, at, message, .. } in violations.iter().take(VIOLATIONS_MAX) {
             rows.push(Row::at(*at, format!("{invariant}: {message}")));
         }
         if violations.len() > VIOLATIONS_MAX {
             let more = violations.len() - VIOLATIONS_MAX;
-            rows.push(Row::new("", format!("and {more} more (--verbose)")));
+            rows.push(Row::new("", format!("and {more} more ({hint})")));
         }
 
         // `accept` lists outages, and never raises a limit.
@@ -484,15 +516,6 @@ impl<'r> TextReport<'r> {
         self.text.push_str(&format!("  fingerprint {}\n", self.run.fingerprint));
     }
 
-    fn reproduce(&mut self, commands: &[String]) {
-        self.confirm();
-        self.text.push('\n');
-        for (index, command) in commands.iter().enumerate() {
-            let label = if index == 0 { "Replay" } else { "or" };
-            self.text.push_str(&format!("{label:>6}: {command}\n"));
-        }
-    }
-
     fn confirm(&mut self) {
         if let Some(command) = &self.run.confirm {
             self.heading(
@@ -675,7 +698,11 @@ pub(crate) fn reader_summary(reader: &ReaderSummary) -> String {
 }
 
 /// The evidence for the verdict: `8 expectations; quorum, ISR and 43 other invariants`.
-pub(crate) fn held(run: &Run) -> String {
+/// `None` if there is none, or if a guest's failure makes it irrelevant.
+pub(crate) fn held(run: &Run) -> Option<String> {
+    if run.guest_failure().is_some() {
+        return None;
+    }
     let mut parts = Vec::new();
     let met = run.expectations.iter().filter(|expectation| expectation.has_held()).count();
     let all = pluralize(run.expectations.len() as u64, "expectation", "expectations");
@@ -683,6 +710,9 @@ pub(crate) fn held(run: &Run) -> String {
         parts.push(format!("{met} of {all}"));
     } else if met > 0 {
         parts.push(all);
+    }
+    if run.has_only_guests {
+        return parts.pop();
     }
 
     let results = &run.invariants;
@@ -706,5 +736,5 @@ pub(crate) fn held(run: &Run) -> String {
     if !results.partly_evaluated.is_empty() {
         parts.push(format!("{} more in part", results.partly_evaluated.len()));
     }
-    parts.join("; ")
+    Some(parts.join("; "))
 }

@@ -316,3 +316,32 @@ fn an_interrupted_command_does_not_pass() {
     summary.add_run(&failed(), &[]);
     assert!(summary.render_by_scenario(&Style::default()).starts_with("FAIL  2 of 1,000 runs"));
 }
+
+#[test]
+fn a_report_without_a_cluster_is_only_about_the_guests() {
+    let mut run = Run::new("register".to_owned(), 7);
+    run.has_guests = true;
+    run.has_only_guests = true;
+    run.reproduce = "cargo test".to_owned();
+    run.is_complete = true;
+    run.conclude();
+    assert_eq!(
+        text::short(&run, &Style::default()),
+        "PASS  register  seed 7\nNo guest failed.\n\nReplay: cargo test\n"
+    );
+
+    run.is_complete = false;
+    run.expectations = vec![expectation("always up(a)", ExpectationStatus::NotEvaluated, "")];
+    run.violations = vec![Violation::new(
+        "guest".to_owned(),
+        String::new(),
+        duration(2_000_000),
+        "a panicked".to_owned(),
+        ViolationKind::Scenario,
+    )];
+    run.conclude();
+    assert_eq!(
+        text::short(&run, &Style::default()),
+        "FAIL  register  seed 7\nGuest failure at 2.000 s: a panicked.\n\nReplay: cargo test\n"
+    );
+}

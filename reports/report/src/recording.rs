@@ -35,6 +35,8 @@ pub struct Recording {
     pub clients: Vec<Client>,
     /// The processes of the application under test.
     pub instances: Vec<Instance>,
+    /// A test's guest programs.
+    pub guests: Vec<Instance>,
     pub steps: Vec<Step>,
     pub cuts: Vec<Cut>,
     /// The sample times that each [`Column`] refers to.
@@ -48,11 +50,12 @@ pub struct Recording {
     pub traffic: Option<Traffic>,
 }
 
-/// A process of the application under test.
+/// A process of the application under test, or a guest.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
 pub struct Instance {
     pub name: String,
+    pub host: u32,
     /// The state from its first start onwards.
     pub state: Track<ClientState>,
 }

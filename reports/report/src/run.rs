@@ -38,7 +38,6 @@ pub enum Verdict {
 ///
 /// Fields are never removed from the JSON format, but new ones may be added.
 #[derive(Clone, Serialize)]
-#[must_use = "the run may have failed; check its verdict"]
 #[non_exhaustive]
 pub struct Run {
     /// The name of the scenario.
@@ -83,6 +82,12 @@ pub struct Run {
     /// The results of the application under test, if the scenario has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub application: Option<Box<ApplicationReport>>,
+    /// Whether the scenario has guest programs. [`Self::clients`] does not include them.
+    #[serde(skip)]
+    pub has_guests: bool,
+    /// Whether the scenario has guest programs and no cluster, so that no invariant applies.
+    #[serde(skip)]
+    pub has_only_guests: bool,
     /// One diagnosis for each of [`Self::leading_subjects`], if diagnosis was requested.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub diagnoses: Vec<Diagnosis>,
@@ -106,8 +111,8 @@ pub struct Run {
     #[serde(skip)]
     pub final_state: Vec<Table>,
     /// A summary of the data that a client read back after the run: `partitions: 3, records: 1200,
-    /// …`. `None` if no read-back was attempted, which is the case without brokers, with guest
-    /// programs, and after a violation.
+    /// …`. `None` if no read-back was attempted, which is the case without brokers and after a
+    /// violation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_back: Option<String>,
     /// The topics at the end of the run, in the format of `kafka-topics --describe`.
@@ -235,8 +240,10 @@ pub enum InconclusiveKind {
     TimeLimitRestarted,
     /// A client started too late to observe the steps, or not at all.
     ClientStartedLate,
-    /// A guest program (user code inside the simulation) was still running at the end.
-    GuestUnfinished,
+    /// A guest program (user code inside the simulation) did not run.
+    GuestNotRun,
+    /// Guest programs did not behave the same way twice with the same seed.
+    NotDeterministic,
     /// The application's results could not be evaluated.
     Application,
     /// The trace file could not be written.
@@ -327,6 +334,11 @@ impl Violation {
     /// Whether this is an unmet expectation, as opposed to a violated invariant.
     pub fn is_expectation(&self) -> bool {
         ["expect", "outage", "data-loss"].contains(&self.invariant.as_str())
+    }
+
+    /// Whether this is the failure of a guest program.
+    pub fn is_guest_failure(&self) -> bool {
+        self.invariant == "guest"
     }
 
     /// Whether this is an error in the cluster's files. Its `invariant` is then a diagnostic code.
@@ -609,6 +621,8 @@ impl Run {
             clients: Vec::new(),
             readers: Vec::new(),
             application: None,
+            has_guests: false,
+            has_only_guests: false,
             diagnoses: Vec::new(),
             invariants: InvariantResults::default(),
             exemptions: Vec::new(),
@@ -677,6 +691,11 @@ impl Run {
             .iter()
             .find(|violation| violation.kind == ViolationKind::Unexplained)
             .or(Some(first))
+    }
+
+    /// The failure of a guest program. It ends the run, so there is at most one.
+    pub fn guest_failure(&self) -> Option<&Violation> {
+        self.violations.iter().find(|violation| violation.is_guest_failure())
     }
 
     /// The distinct known issues that occurred in the run.

@@ -1,28 +1,38 @@
-//! Guests: a user's own async code, run inside the simulation with madsim's tokio-compatible API.
+//! Guests: a user's own async code, run as nodes of the simulation.
 //!
-//! The simulator and madsim share one clock. Guests run until all of them are blocked. Time then
-//! advances to the next guest timer or the next simulator event, whichever comes first. A guest's
-//! requests take effect at its current time, rounded up to the microsecond. Guests connect to
-//! simulated listeners over the simulated network.
+//! madsim provides the tasks and the timers. Sockets and files are those of the simulated world: a
+//! task queues a request, and its node's state machine executes it in the same microsecond.
 //!
-//! madsim only simulates when built with `--cfg madsim`. This crate is empty unless the `madsim`
-//! feature is enabled.
+//! ```text
+//! task ── net, fs, ClientHandle ──► Process ◄── inputs, Context ── World
+//!   ▲                                                                ▲
+//!   └──────────────────── Executor: one clock for both ──────────────┘
+//! ```
+//!
+//! A run has its own thread, and its state is thread-local. Sockets and files are only indices into
+//! that state, so they are `Send` like tokio's, without a lock.
+//!
+//! This crate is empty unless the `madsim` feature is enabled. Its build script checks the
+//! compiler flags.
 
-#[cfg(feature = "madsim")]
-mod network;
-#[cfg(feature = "madsim")]
-mod runtime;
+#![cfg(feature = "madsim")]
+#![warn(missing_docs)]
 
-#[cfg(feature = "madsim")]
-pub use {
-    madsim::{rand, task, time},
-    network::{GuestMachine, GuestNetwork, GuestStream},
-    runtime::{GuestDriver, GuestFuture, GuestProgram, GuestRuntime},
+mod client;
+mod diagnostics;
+mod executor;
+pub mod fs;
+mod journal;
+pub mod net;
+mod process;
+mod programs;
+mod state;
+
+pub use client::{Client, ClientHandle};
+pub use journal::Journal;
+pub use madsim::{rand, signal, task, time};
+pub use programs::{GuestResult, Programs, Role};
+pub use state::{
+    always, bootstrap_servers, finished_at, kafka_version, name, now, reached, shared, wall_clock,
+    workload_groups, zookeeper_connect,
 };
-
-#[cfg(all(feature = "madsim", not(madsim)))]
-compile_error!(
-    "guests need `--cfg madsim`. Add this line to .cargo/config.toml:
-    target.'cfg(all())'.rustflags = [\"--cfg\", \"madsim\"]
-If the line is already there, unset the RUSTFLAGS environment variable, which overrides it."
-);

@@ -43,6 +43,10 @@ pub trait Environment {
     fn is_monitored(&self) -> bool {
         false
     }
+    /// Closes the connection by default.
+    fn shutdown(&mut self, conn: Conn) {
+        self.close(conn);
+    }
     fn close(&mut self, conn: Conn);
     fn abort(&mut self, conn: Conn);
     fn exit(&mut self, code: i32, reason: &str);
@@ -178,6 +182,12 @@ impl<'a, E> Context<'a, E> {
         self.environment.close(conn);
     }
 
+    /// Ends this direction of a connection after the queued bytes, like `shutdown(SHUT_WR)`. The
+    /// machine must send nothing more, but still receives. Most peers respond by closing.
+    pub fn shutdown(&mut self, conn: Conn) {
+        self.environment.shutdown(conn);
+    }
+
     /// Resets the connection and discards the queued bytes. No further input is delivered for
     /// `conn`.
     pub fn abort(&mut self, conn: Conn) {
@@ -229,6 +239,19 @@ impl<'a, E> Context<'a, E> {
             defects: self.defects,
         });
         capture.calls
+    }
+
+    /// Calls `run` and returns the events that it emitted, instead of reporting them.
+    pub fn capture_events<C>(&mut self, run: impl FnOnce(&mut Context<'_, C>)) -> Vec<C> {
+        let mut events = Vec::new();
+        run(&mut Context {
+            environment: &mut *self.environment,
+            event_sink: &mut |event: C| events.push(event),
+            component: self.component,
+            now: self.now,
+            defects: self.defects,
+        });
+        events
     }
 
     /// Calls `run` with a context for a subcomponent. `wrap` converts the component's events into

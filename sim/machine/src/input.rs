@@ -61,7 +61,8 @@ pub enum Input {
     Booted,
     /// A connection was established.
     Opened { conn: Conn, peer: Peer },
-    /// Bytes arrived on a connection. `bytes` is never empty, and framing is up to the machine.
+    /// Bytes arrived on a connection. Framing is up to the machine. `bytes` is never empty, except
+    /// to report [`crate::Context::shutdown`] to a node that allows half-closed connections.
     Received {
         conn: Conn,
         #[serde(serialize_with = "as_hex")]

@@ -26,6 +26,7 @@ mod disk;
 mod event_queue;
 mod fault;
 mod fingerprint;
+pub mod guests;
 mod hardware;
 mod network;
 mod network_card;
@@ -38,6 +39,6 @@ mod trace;
 mod world;
 mod world_state;
 
-pub use panics::Panic;
+pub use panics::{Panic, catch_panic};
 pub use trace::Trace;
 pub use world::*;

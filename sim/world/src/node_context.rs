@@ -142,6 +142,12 @@ impl Environment for NodeContext<'_> {
         self.state.tcp.queued_bytes(self.id, conn)
     }
 
+    fn shutdown(&mut self, conn: Conn) {
+        let Some(id) = self.state.tcp.socket_of(self.id, conn) else { return };
+        self.record_conn(38, conn, || Output::ShutDown { conn });
+        self.state.tcp.shutdown(id, &mut self.state.queue);
+    }
+
     fn close(&mut self, conn: Conn) {
         let Some(id) = self.state.tcp.take_socket(self.id, conn) else { return };
         self.record_conn(35, conn, || Output::Closed { conn });

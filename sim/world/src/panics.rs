@@ -23,6 +23,13 @@ pub struct Panic {
     pub place: Option<String>,
 }
 
+impl Panic {
+    /// Joins the lines of `message`.
+    pub fn new(message: &str, place: Option<String>) -> Self {
+        Self { message: message.split_whitespace().collect::<Vec<_>>().join(" "), place }
+    }
+}
+
 impl fmt::Display for Panic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.place {
@@ -47,9 +54,9 @@ pub(crate) fn install_hook() {
     });
 }
 
-/// Runs machine code and catches any panic.
+/// Runs `run`, and returns its panic instead of printing it.
 #[inline(always)]
-pub(crate) fn catch<T>(run: impl FnOnce() -> T) -> Result<T, Box<Panic>> {
+pub fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, Box<Panic>> {
     IS_IN_MACHINE.set(true);
     let result = panic::catch_unwind(AssertUnwindSafe(run));
     IS_IN_MACHINE.set(false);
@@ -58,6 +65,5 @@ pub(crate) fn catch<T>(run: impl FnOnce() -> T) -> Result<T, Box<Panic>> {
 
 #[cold]
 fn describe(message: &str) -> Box<Panic> {
-    let message = message.split_whitespace().collect::<Vec<_>>().join(" ");
-    Box::new(Panic { message, place: PLACE.take() })
+    Box::new(Panic::new(message, PLACE.take()))
 }

@@ -55,6 +55,8 @@ pub enum Output {
     ListenerClosed { listener: &'static str },
     /// A connection was closed.
     Closed { conn: Conn },
+    /// One direction of a connection was closed.
+    ShutDown { conn: Conn },
     /// A connection was reset.
     Aborted { conn: Conn },
     /// A directory was created.

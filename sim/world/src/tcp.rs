@@ -59,6 +59,16 @@ enum TcpState {
     FinWait,
 }
 
+/// The progress of a `shutdown`, which sends a FIN while the socket stays established. Closing the
+/// socket later sends a second FIN, which ends the connection as usual.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum HalfClose {
+    #[default]
+    None,
+    Sent,
+    Delivered,
+}
+
 /// A segment of a stream. An empty segment represents the FIN.
 struct TcpSegment {
     bytes: Bytes,
@@ -79,6 +89,7 @@ struct Socket {
     host: u32,
     conn: u64,
     state: TcpState,
+    half_close: HalfClose,
     /// Whether the machine still holds the connection: it has neither closed it nor been notified
     /// of its closure.
     is_owned: bool,
@@ -251,6 +262,8 @@ pub(crate) struct Tcp {
     /// The sockets of each node's current process, indexed from `Conn(1)`.
     conns: Vec<Vec<SocketId>>,
     pub(crate) connect_failures: ConnectFailures,
+    /// See [`crate::World::allow_half_close`].
+    pub(crate) half_closing_nodes: Vec<u32>,
 }
 
 /// Calls made by machines.
@@ -263,6 +276,7 @@ impl Tcp {
             connections,
             conns: Vec::new(),
             connect_failures: ConnectFailures::default(),
+            half_closing_nodes: Vec::new(),
         }
     }
 
@@ -403,13 +417,18 @@ impl Tcp {
         match socket.state {
             TcpState::Established => {
                 socket.state = TcpState::FinWait;
-                socket.push_segment(Bytes::new(), queue);
-                if socket.can_transmit() {
-                    self.transmit(id, queue);
-                }
+                self.send_fin(id, queue);
             }
             TcpState::SynSent => self.discard(id),
             TcpState::Closed | TcpState::FinWait => self.connections.release(id),
+        }
+    }
+
+    pub(crate) fn shutdown(&mut self, id: SocketId, queue: &mut Queue) {
+        let socket = self.connections.socket_mut(id);
+        if socket.state == TcpState::Established && socket.half_close == HalfClose::None {
+            socket.half_close = HalfClose::Sent;
+            self.send_fin(id, queue);
         }
     }
 
@@ -460,6 +479,14 @@ impl Tcp {
     fn discard(&mut self, id: SocketId) {
         self.connections.socket_mut(id).discard();
         self.connections.release(id);
+    }
+
+    fn send_fin(&mut self, id: SocketId, queue: &mut Queue) {
+        let socket = self.connections.socket_mut(id);
+        socket.push_segment(Bytes::new(), queue);
+        if socket.can_transmit() {
+            self.transmit(id, queue);
+        }
     }
 
     fn reset(&mut self, id: SocketId, cause: Cause, queue: &mut Queue) {
@@ -692,6 +719,9 @@ impl Tcp {
         let segment =
             socket.send_queue.pop_front().expect("every arrival event has a queued segment");
         if segment.bytes.is_empty() {
+            if socket.half_close == HalfClose::Sent {
+                return self.half_close_arrived(id, segment.cause, queue);
+            }
             return self.fin_arrived(id, segment.cause);
         }
         self.data_arrived(id, segment, queue)
@@ -728,6 +758,37 @@ impl Tcp {
         }
         self.connections.release(id);
         None
+    }
+
+    fn half_close_arrived(
+        &mut self,
+        id: SocketId,
+        cause: Cause,
+        queue: &mut Queue,
+    ) -> Option<NodeInput> {
+        let (socket, peer) = self.connections.ends(id);
+        socket.half_close = HalfClose::Delivered;
+        match peer.state {
+            TcpState::Established if !self.half_closing_nodes.contains(&peer.node) => {
+                peer.state = TcpState::FinWait;
+                self.send_fin(id ^ 1, queue);
+                self.closed(id ^ 1, CloseReason::EndOfStream, cause)
+            }
+            // The peer's own FIN is on its way.
+            TcpState::FinWait => {
+                self.connections.release(id);
+                None
+            }
+            TcpState::Established => {
+                let input = Input::Received { conn: Conn(peer.conn), bytes: Bytes::new() };
+                Some(NodeInput { node: peer.node, input, cause })
+            }
+            // A host that has forgotten the connection responds to a FIN as it does to data.
+            TcpState::Closed | TcpState::SynSent => {
+                let segment = TcpSegment { bytes: Bytes::new(), sent_at: queue.now(), cause };
+                self.data_arrived(id, segment, queue)
+            }
+        }
     }
 
     /// Handles an incoming FIN, which closes both ends.

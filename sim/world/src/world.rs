@@ -120,6 +120,12 @@ impl<M: Machine> World<M> {
         self.state.nodes[node.0 as usize].first_start_time = range;
     }
 
+    /// Lets a node keep sending after its peer has called [`Context::shutdown`], which it receives
+    /// as empty bytes. Other nodes close such a connection, as Kafka and ZooKeeper do.
+    pub fn allow_half_close(&mut self, node: NodeId) {
+        self.state.tcp.half_closing_nodes.push(node.0);
+    }
+
     /// Limits a node's disk to `size` bytes. Disks are unlimited by default.
     pub fn set_disk_size(&mut self, node: NodeId, size: u64) {
         self.state.nodes[node.0 as usize].disk.set_size(size);
@@ -182,7 +188,7 @@ impl<M: Machine> World<M> {
             step.input = input.clone();
         }
         let machine = machines[node as usize].as_mut().expect("only running nodes have inputs");
-        let result = panics::catch(|| {
+        let result = panics::catch_panic(|| {
             let mut environment = NodeContext { state, id: node };
             let mut emit = |event| step.events.push(event);
             machine.handle(input, &mut Context::new(&mut environment, &mut emit));

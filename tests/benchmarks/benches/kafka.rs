@@ -42,13 +42,19 @@ const LOAD: &str = "[[clients]]\nid = \"p1\"\n\
 fn reference() -> Scenario {
     let whole = include_str!("../../../scenarios/library/reference-load.toml");
     let source = whole.split("[expect]").next().expect("split returns at least one item");
-    Scenario::parse(source).expect("the scenario is valid")
+    // Dropping a `Sim` runs the rest of its scenario.
+    Scenario::parse(&source.replace("\"600s\"", &format!("\"{SPAN}s\"")))
+        .expect("the scenario is valid")
 }
 
 /// The number of events in a run.
 fn events(scenario: &Scenario) -> u64 {
-    let run =
-        scenario.clone().seed(1).run().expect("the scenario defines its own cluster").remove(0);
+    let run = scenario
+        .clone()
+        .seed(1)
+        .run_unchecked()
+        .expect("the scenario defines its own cluster")
+        .remove(0);
     assert!(run.violations.is_empty(), "{:?}", run.violations);
     run.statistics.events
 }
@@ -65,9 +71,9 @@ fn time(
     group.bench_function(id, |bench| {
         let measure_round = |_| {
             let mut sim = scenario.start(1).expect("the scenario defines its own cluster");
-            sim.run_for(Duration::from_secs(warm));
+            sim.run_for(Duration::from_secs(warm)).expect("the run passes");
             let started = Instant::now();
-            sim.run_for(Duration::from_secs(SPAN));
+            sim.run_for(Duration::from_secs(SPAN)).expect("the run passes");
             started.elapsed()
         };
         bench.iter_custom(|rounds| (0..rounds).map(measure_round).sum());

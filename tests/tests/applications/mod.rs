@@ -152,9 +152,7 @@ fn a_hard_coded_cluster_on_loopback_receives_no_connection() {
     }
     assert_eq!(cluster.accept().err().map(|error| error.kind()), Some(ErrorKind::WouldBlock));
     // Without containment, the same program does reach that address.
-    _ = run(&scenario(
-        hard_coded(&address.to_string()).clock(Clock::Real).recovers_within(secs(2)),
-    ));
+    run(&scenario(hard_coded(&address.to_string()).clock(Clock::Real).recovers_within(secs(2))));
     cluster.accept().expect("the program has connected");
 }
 

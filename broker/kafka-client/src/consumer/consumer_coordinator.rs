@@ -177,18 +177,6 @@ impl ConsumerCoordinator {
             session_left: session_end.duration_since(cx.now()),
         });
     }
-
-    fn handle_error(&mut self, code: i16, now: Instant) {
-        match code {
-            error::REBALANCE_IN_PROGRESS if self.phase == Phase::Sync => self.phase = Phase::Join,
-            error::REBALANCE_IN_PROGRESS => self.needs_rejoin = true,
-            error::UNKNOWN_MEMBER_ID | error::ILLEGAL_GENERATION => self.reset_generation(),
-            error::COORDINATOR_LOAD_IN_PROGRESS
-            | error::UNSTABLE_OFFSET_COMMIT
-            | error::UNKNOWN_TOPIC_OR_PARTITION => self.member.back_off(now),
-            _ => self.coordinator_failed(now),
-        }
-    }
 }
 
 impl GroupMember for ConsumerCoordinator {
@@ -363,6 +351,22 @@ impl GroupMember for ConsumerCoordinator {
             }
             Response::Heartbeat(_) if self.phase == Phase::Stable => self.heartbeat_accepted(cx),
             _ => {}
+        }
+    }
+
+    fn is_rebalancing(&self) -> bool {
+        self.phase != Phase::Stable
+    }
+
+    fn handle_error(&mut self, code: i16, now: Instant) {
+        match code {
+            error::REBALANCE_IN_PROGRESS if self.phase == Phase::Sync => self.phase = Phase::Join,
+            error::REBALANCE_IN_PROGRESS => self.needs_rejoin = true,
+            error::UNKNOWN_MEMBER_ID | error::ILLEGAL_GENERATION => self.reset_generation(),
+            error::COORDINATOR_LOAD_IN_PROGRESS
+            | error::UNSTABLE_OFFSET_COMMIT
+            | error::UNKNOWN_TOPIC_OR_PARTITION => self.member.back_off(now),
+            _ => self.coordinator_failed(now),
         }
     }
 

@@ -94,6 +94,12 @@ pub trait GroupMember: Debug + Send {
         cx: &mut Cx<'_>,
     );
 
+    /// Whether a rebalance prevents `commitSync`.
+    fn is_rebalancing(&self) -> bool;
+
+    /// Handles the error code of a response.
+    fn handle_error(&mut self, code: i16, now: Instant);
+
     /// Starts coordinator rediscovery.
     fn coordinator_failed(&mut self, now: Instant);
 

@@ -402,8 +402,18 @@ impl GroupMember for MembershipManager {
             }
             _ => {}
         }
+        if code != error::NONE {
+            self.handle_error(code, now);
+        }
+    }
+
+    /// The member commits with its current epoch at any time.
+    fn is_rebalancing(&self) -> bool {
+        false
+    }
+
+    fn handle_error(&mut self, code: i16, now: Instant) {
         match code {
-            error::NONE => {}
             error::NOT_COORDINATOR
             | error::COORDINATOR_NOT_AVAILABLE
             | error::REQUEST_TIMED_OUT => {

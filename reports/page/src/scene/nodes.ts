@@ -6,6 +6,7 @@ import { columnAt, grouped, lastBefore, seconds, stoppedSince, valueAt } from ".
 import type {
   Broker,
   Client,
+  Instance,
   Partition,
   Purpose,
   Replica,
@@ -42,6 +43,7 @@ export interface Node {
   tier: "servers" | "brokers" | "clients";
   /** Whether a server is a KRaft controller instead of a ZooKeeper server. */
   isController?: boolean;
+  isGuest?: boolean;
   /** The text inside the node's circle. */
   mark: string;
   look: "leads" | "follows" | "starting" | "paused" | "down" | "trouble";
@@ -122,7 +124,8 @@ export function nodesAt(report: Report, time: number, attention: Attention): Nod
     started.sort((a, b) => rank.get(a.operation)! - rank.get(b.operation)!);
   }
   const clients = started.slice(0, CLIENTS_MAX).map((client) => clientNode(client, report, moment));
-  const nodes = [...dedicated, ...brokers, ...clients];
+  const guests = recording.guests.map((guest) => guestNode(guest, moment));
+  const nodes = [...dedicated, ...brokers, ...guests, ...clients];
   const stateOf = processStates(recording);
   for (const node of nodes) node.timer = timerOf(node.id, stateOf, moment);
   return nodes;
@@ -459,6 +462,21 @@ function initialOf({ name }: Partition, shown: Partition[]): string | undefined 
     new Set(shown.map((partition) => numberOf(partition.name))).size === shown.length;
   const hasSibling = shown.some((other) => other.name !== name && other.name[0] === name[0]);
   return isUnique ? numberOf(name) : name[0] + (hasSibling ? numberOf(name) : "");
+}
+
+function guestNode(guest: Instance, { recording, time }: Moment): Node {
+  const state = valueAt(guest.state, time) ?? "down";
+  return {
+    id: guest.name,
+    host: guest.host,
+    // Without a cluster, the guests form the sides of a network partition.
+    tier: recording.servers.length > 0 ? "clients" : "servers",
+    isGuest: true,
+    mark: markOf(guest.name),
+    look: state === "ended" ? "down" : lookOf(state),
+    role: t(state === "paused" ? "state-paused" : "picture-guest"),
+    logs: [],
+  };
 }
 
 function clientNode(client: Client, report: Report, { time, sample }: Moment): Node {

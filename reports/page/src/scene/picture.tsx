@@ -220,8 +220,8 @@ function NodeView({ node, place, hands }: NodeProps) {
 }
 
 /** A broker is a square, a KRaft controller a diamond, and a ZooKeeper server a hexagon. */
-function Body({ node: { tier, isController } }: { node: Node }) {
-  if (tier === "clients") return <circle class="body" r={RADIUS.clients} />;
+function Body({ node: { tier, isController, isGuest } }: { node: Node }) {
+  if (tier === "clients" || isGuest) return <circle class="body" r={RADIUS[tier]} />;
   if (tier === "brokers")
     return <rect class="body" x={-20} y={-20} width={40} height={40} rx={6} />;
   const path = isController ? "M0 -26L26 0L0 26L-26 0z" : "M0 -25l22 12.5v25L0 25l-22 -12.5v-25z";

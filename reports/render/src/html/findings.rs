@@ -19,8 +19,9 @@ pub struct Findings {
 
 pub fn findings(run: &Run) -> Findings {
     let mut fields = Vec::new();
-    if !run.inconclusive_reasons.is_empty() {
-        let reasons: Vec<_> = run.inconclusive_reasons.iter().map(ToString::to_string).collect();
+    let reasons = text::inconclusive_reasons(run);
+    if !reasons.is_empty() {
+        let reasons: Vec<_> = reasons.iter().map(ToString::to_string).collect();
         let reasons = reasons.join("; ");
         fields.push((text::INCONCLUSIVE, format!("{reasons}.")));
     }
@@ -44,7 +45,9 @@ pub fn findings(run: &Run) -> Findings {
         }
     }
 
-    fields.push(("Held", text::held(run)));
+    if let Some(held) = text::held(run) {
+        fields.push(("Held", held));
+    }
     for (label, lines) in text::exemption_sections(run, false) {
         fields.extend(lines.iter().map(|line| (label, format!("{line}."))));
     }
@@ -63,8 +66,8 @@ fn sentence(text: &str) -> String {
 
 fn headline(run: &Run) -> String {
     let mut sentences = Vec::new();
-    if run.impact.lost_records() > 0 {
-        // The loss leads the headline.
+    if run.impact.lost_records() > 0 || run.guest_failure().is_some() {
+        // The loss or the guest's failure leads the headline.
     } else if let Some(violation) =
         run.violations.iter().find(|violation| !is_expectation(&violation.invariant))
     {
@@ -85,5 +88,5 @@ fn headline(run: &Run) -> String {
 
 /// Whether a violation concerns a scenario expectation rather than a Kafka or ZooKeeper guarantee.
 pub fn is_expectation(invariant: &str) -> bool {
-    ["expect", "outage", "recovery", "data-loss", "guest"].contains(&invariant)
+    ["expect", "outage", "recovery", "data-loss"].contains(&invariant)
 }

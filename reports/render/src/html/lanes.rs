@@ -22,6 +22,7 @@ const INTERNAL_PARTITIONS_MAX: usize = 2;
 
 const STEPS: Phrase = phrase!("lane-steps", "Steps");
 const APPLICATION: Phrase = phrase!("lane-application", "Application");
+const GUESTS: Phrase = phrase!("lane-guests", "Guests");
 const CLIENTS: Phrase = phrase!("lane-clients", "Clients");
 const CONTROLLERS: Phrase = phrase!("lane-controllers", "Controllers");
 const ZOOKEEPER: Phrase = phrase!("lane-zookeeper", "ZooKeeper");
@@ -138,6 +139,9 @@ pub fn lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
     let mut lanes = steps(recording);
     for node in &recording.instances {
         lanes.push(lane(APPLICATION, &node.name, instance(node, recording.end)));
+    }
+    for node in &recording.guests {
+        lanes.push(lane(GUESTS, &node.name, instance(node, recording.end)));
     }
     lanes.extend(clients(run, recording));
 

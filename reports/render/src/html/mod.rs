@@ -61,7 +61,7 @@ impl<'r> PageData<'r> {
         let recording = run_data::recording(run)?;
         let headline = findings::findings(run).headline;
         let chains = run.diagnoses.iter().map(|diagnosis| &diagnosis.chain[..]).collect();
-        let mut metrics = run_data::metrics(run).cloned();
+        let mut metrics = run_data::metrics(run).filter(|_| !run.has_only_guests).cloned();
         if let Some(metrics) = &mut metrics {
             // These counts change at every scrape, and would be most of the report's size.
             metrics.series.retain(|series| series.label("error") != Some("NONE"));
@@ -76,7 +76,7 @@ impl<'r> PageData<'r> {
             headline,
             chains,
             metrics,
-            requests: run_data::requests(run),
+            requests: run_data::requests(run).filter(|_| !run.has_only_guests),
             mitigations: mitigations.collect(),
         })
     }
@@ -214,9 +214,11 @@ impl HtmlReport<'_> {
                 run.fingerprint
             ));
         });
-        self.section("words", "Glossary", |page| {
-            page.html.push_str(&glossary::all(page.recording.is_kraft))
-        });
+        if !self.run.has_only_guests {
+            self.section("words", "Glossary", |page| {
+                page.html.push_str(&glossary::all(page.recording.is_kraft))
+            });
+        }
         self.html
     }
 
@@ -275,10 +277,11 @@ impl HtmlReport<'_> {
 
         self.caveats();
         let fields: String = findings.fields.iter().map(|(_, field)| field.as_str()).collect();
-        self.html.push_str(&format!(
-            "</dl>{}</header>",
-            glossary::margin_note(&fields, self.recording.is_kraft)
-        ));
+        self.html.push_str("</dl>");
+        if !run.has_only_guests {
+            self.html.push_str(&glossary::margin_note(&fields, self.recording.is_kraft));
+        }
+        self.html.push_str("</header>");
     }
 
     /// Writes the caveats: an allowed metadata loss, and features that are not simulated.
@@ -392,7 +395,9 @@ impl HtmlReport<'_> {
             let at = format_seconds(violation.at);
             let message = escape(&violation.message);
             let at = format!("<a href=\"#t={}\">{at}</a>", violation.at.micros() as f64 / 1e6);
-            let (title, text) = if findings::is_expectation(&violation.invariant) {
+            let (title, text) = if violation.is_guest_failure() {
+                ("Guest failure".to_owned(), format!("At {at}: {message}."))
+            } else if findings::is_expectation(&violation.invariant) {
                 ("Expectation not met".to_owned(), format!("At {at}: {message}."))
             } else {
                 let rule = escape(&violation.property);

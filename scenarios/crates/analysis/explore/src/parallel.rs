@@ -9,9 +9,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-/// The stack size of a simulation thread, which is enough for the deepest calls in an unoptimised
-/// build.
-pub const STACK_SIZE: usize = 16 << 20;
+pub use runner::STACK_SIZE;
 
 /// The value passed to [`set_cores`]; 0 if it was not called.
 static CORES: AtomicUsize = AtomicUsize::new(0);

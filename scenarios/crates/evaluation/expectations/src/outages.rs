@@ -131,11 +131,18 @@ pub struct ClientActivity {
     /// The faults that ended before a topic's first client started, each with that client.
     pub missed_faults: Vec<(String, Period)>,
     pub last_fault_at: Option<Instant>,
+    /// Whether there are guests, whose waits are not observed.
+    pub has_guests: bool,
 }
 
 impl ClientActivity {
     /// The reason why an outage of more than `limit` could have gone unobserved, if there is one.
     fn why_untested(&self, limit: Duration, end: Instant) -> Option<String> {
+        if self.has_guests {
+            return Some(
+                "the outages of guests are not observed; time their calls instead".to_owned(),
+            );
+        }
         for (client, period) in &self.absences {
             if length(*period, end) > limit {
                 let from = instant(period.from);

@@ -9,18 +9,21 @@ use scenario::plan::Plan;
 
 use crate::{ExpectationResults, UnmetExpectation};
 
+/// `has_committed_records` is set if a user topic has had a committed record from any producer.
 pub fn evaluate(
     plan: &Plan,
     impact: &Impact,
     clients: &[ClientSummary],
+    has_committed_records: bool,
     end: Instant,
     results: &mut ExpectationResults,
 ) {
     if plan.expectations.denies_data_loss {
-        evaluate_data_loss(impact, has_only_empty_topics(plan, clients), end, results);
+        let is_untested = has_only_empty_topics(plan, clients, has_committed_records);
+        evaluate_data_loss(impact, is_untested, end, results);
     }
     if plan.expectations.denies_duplicates {
-        evaluate_duplicates(impact, clients, end, results);
+        evaluate_duplicates(plan, impact, clients, end, results);
     }
 }
 
@@ -28,10 +31,15 @@ fn has_records(clients: &[ClientSummary]) -> bool {
     clients.iter().any(|client| client.counts_records && client.acknowledged > 0)
 }
 
-/// Whether there are topics, but certainly no records that they could lose.
-fn has_only_empty_topics(plan: &Plan, clients: &[ClientSummary]) -> bool {
-    let has_other_writers = plan.application.is_some() || !plan.guests.is_empty();
-    !plan.topics.is_empty()
+/// Whether there are topics or guests, but certainly no records that could be lost.
+fn has_only_empty_topics(
+    plan: &Plan,
+    clients: &[ClientSummary],
+    has_committed_records: bool,
+) -> bool {
+    let has_guests = !plan.guests.is_empty();
+    let has_other_writers = plan.application.is_some() || has_guests && has_committed_records;
+    (has_guests || !plan.topics.is_empty())
         && plan.topics.iter().all(|topic| topic.sizes.is_empty())
         && !has_other_writers
         && !has_records(clients)
@@ -82,6 +90,7 @@ fn evaluate_data_loss(
 }
 
 fn evaluate_duplicates(
+    plan: &Plan,
     impact: &Impact,
     clients: &[ClientSummary],
     end: Instant,
@@ -96,6 +105,9 @@ fn evaluate_duplicates(
             "records stored twice: {duplicated}; delivered again to a group: {redelivered}"
         );
         results.add_violated(kind, text, end, why);
+    } else if !plan.guests.is_empty() {
+        let why = "the duplicates of guests are not observed; count them in a `final_check`";
+        results.add(kind, text, NotEvaluated, why);
     } else if has_records(clients) {
         results.add(kind, text, Held, "no record was duplicated");
     } else {

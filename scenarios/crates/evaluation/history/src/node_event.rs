@@ -9,6 +9,7 @@ use kraft::controller::ControllerEvent;
 use locales::{Message, verbatim};
 use machine::{Component, Event, Level};
 use serde::Serialize;
+use world::guests::GuestEvent;
 use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
 
 use crate::real_event::RealEvent;
@@ -19,8 +20,8 @@ pub enum NodeEvent {
     ZooKeeperClient(ClientCnxnEvent),
     Broker(BrokerEvent),
     KafkaClient(KafkaClientEvent),
-    /// A log line from a guest program or from the application.
-    Guest(String),
+    /// An event of a guest program, or a log line of the application.
+    Guest(GuestEvent),
     /// A client sent the request that a scenario step was waiting for.
     Proxy(RuleFired),
     /// An event from a real Kafka process.
@@ -28,6 +29,11 @@ pub enum NodeEvent {
 }
 
 impl NodeEvent {
+    /// A line of the application's log.
+    pub fn logged(text: String) -> Self {
+        Self::Guest(GuestEvent::Logged { level: Level::Info, text })
+    }
+
     /// The event's timeline text for a cluster running `release`.
     pub fn message(&self, release: &KafkaRelease) -> Message {
         match self {
@@ -35,9 +41,12 @@ impl NodeEvent {
             Self::ZooKeeperClient(event) => event.message(),
             Self::Broker(event) => event.message(),
             Self::KafkaClient(event) => event.message(release),
-            Self::Guest(text) | Self::Real(RealEvent::Logged { text, .. }) => {
-                Message::verbatim(text)
-            }
+            Self::Guest(GuestEvent::Finished) => locales::message!("finished", "has finished"),
+            Self::Guest(GuestEvent::Reached(point)) => verbatim!("reaches `{point}`"),
+            Self::Guest(
+                GuestEvent::Logged { text, .. } | GuestEvent::Failed { message: text, .. },
+            )
+            | Self::Real(RealEvent::Logged { text, .. }) => Message::verbatim(text),
             Self::Proxy(event) => verbatim!("{event:?}"),
             Self::Real(event) => verbatim!("{event:?}"),
         }
@@ -147,8 +156,9 @@ impl Event for NodeEvent {
             Self::ZooKeeperClient(event) => event.level(),
             Self::Broker(event) => event.level(),
             Self::KafkaClient(event) => event.level(),
-            Self::Guest(_) => Level::Info,
-            Self::Proxy(_) | Self::Real(_) => Level::Debug,
+            Self::Guest(GuestEvent::Logged { level, .. }) => *level,
+            Self::Guest(GuestEvent::Finished) => Level::Info,
+            Self::Guest(_) | Self::Proxy(_) | Self::Real(_) => Level::Debug,
         }
     }
 
@@ -159,6 +169,7 @@ impl Event for NodeEvent {
             Self::ZooKeeperClient(event) => event.coverage_point(),
             Self::Broker(event) => event.coverage_point(),
             Self::KafkaClient(event) => event.coverage_point(),
+            Self::Guest(GuestEvent::Reached(point)) => Some(point),
             Self::Guest(_) | Self::Proxy(_) | Self::Real(_) => None,
         }
     }

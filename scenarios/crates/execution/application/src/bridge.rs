@@ -307,7 +307,7 @@ impl Bridge {
                     && self.lines_shown_until < self.now + LINE_BURST
                 {
                     self.lines_shown_until = self.lines_shown_until.max(self.now) + LINE_INTERVAL;
-                    cx.emit(NodeEvent::Guest(format!("prints: {line}")));
+                    cx.emit(NodeEvent::logged(format!("prints: {line}")));
                 }
             }
             Effect::Exited { code: KILLED_EXIT_CODE }
@@ -608,7 +608,7 @@ impl Machine for Bridge {
 
         let journal = setup.journal.borrow();
         if !had_fault && let Some(injected) = &journal.calls.injected {
-            cx.emit(NodeEvent::Guest(format!("fault: {}", injected.fault)));
+            cx.emit(NodeEvent::logged(format!("fault: {}", injected.fault)));
         }
         if let Some(problem) = &journal.problem {
             cx.exit(1, problem);

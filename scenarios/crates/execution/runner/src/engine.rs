@@ -7,23 +7,45 @@ use report::apache_build::ApacheBuild;
 use report::run::Run;
 use scenario::ScenarioError;
 use scenario::plan::Plan;
+use world::guests::GuestPrograms;
 
 use crate::deploy::external::ExternalEngine;
 use crate::deploy::{Deployment, Processes};
 use crate::recording::recorder::RunObserver;
 use crate::runner::{FinalReadBack, run_to_end};
 
+/// The stack size of a simulation thread, which is enough for the deepest calls in an unoptimised
+/// build.
+pub const STACK_SIZE: usize = 16 << 20;
+
+/// Calls `run` on a new thread with a stack of [`STACK_SIZE`] and the name of this thread, which in
+/// a test is the name of the test. Propagates panics.
+pub fn on_new_thread<R: Send>(run: impl FnOnce() -> R + Send) -> R {
+    let name = std::thread::current().name().unwrap_or("main").to_owned();
+    let builder = std::thread::Builder::new().name(name).stack_size(STACK_SIZE);
+    std::thread::scope(|scope| {
+        let thread = builder.spawn_scoped(scope, run).expect("the system can start a thread");
+        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}
+
 #[derive(Clone, Default)]
 pub enum Engine {
     /// This project's servers and clients.
     #[default]
     Model,
+    /// The model, and a test's guest programs. Each run needs a thread from [`on_new_thread`].
+    WithGuests(Arc<dyn GuestPrograms>),
     External(Arc<dyn ExternalEngine>),
 }
 
 impl std::fmt::Debug for Engine {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(if self.is_model() { "Model" } else { "External" })
+        f.write_str(match self {
+            Self::Model => "Model",
+            Self::WithGuests(_) => "WithGuests",
+            Self::External(_) => "External",
+        })
     }
 }
 
@@ -35,11 +57,12 @@ impl Engine {
         cluster: &Cluster,
     ) -> Result<Option<ApacheBuild>, ScenarioError> {
         match self {
-            Self::Model => Ok(None),
+            Self::Model | Self::WithGuests(_) => Ok(None),
             Self::External(engine) => engine.prepare(plan, cluster).map(Some),
         }
     }
 
+    /// Whether only the model runs, so that [`crate::run`] gives the same result.
     pub fn is_model(&self) -> bool {
         matches!(self, Self::Model)
     }
@@ -47,6 +70,12 @@ impl Engine {
     /// Like [`crate::run`], on this engine.
     pub fn run(&self, plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'_>) -> Run {
         self.run_with_deployment(plan, cluster, observer).0
+    }
+
+    /// Like [`Self::run`] without an observer. It can be called repeatedly on any thread.
+    pub fn rerun(&self, plan: &Plan, cluster: &Cluster) -> Run {
+        let run = || self.run(plan, cluster, &mut RunObserver::default());
+        if matches!(self, Self::WithGuests(_)) { on_new_thread(run) } else { run() }
     }
 
     /// Like [`crate::run_with_deployment`], on this engine.
@@ -63,6 +92,7 @@ impl Engine {
     pub(crate) fn processes(&self, plan: &Plan, cluster: &Cluster) -> Processes {
         match self {
             Self::Model => Processes::Simulated,
+            Self::WithGuests(programs) => Processes::WithGuests(programs.clone()),
             Self::External(engine) => Processes::External(engine.begin(plan, cluster)),
         }
     }

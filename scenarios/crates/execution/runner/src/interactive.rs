@@ -9,37 +9,37 @@ use report::run::Run;
 use scenario::plan::{Plan, PlannedStep};
 
 use crate::engine::Engine;
-use crate::guests::{GuestExecutor, GuestNodes, GuestRun, StopCondition};
+
 use crate::observation::cluster_view::ClusterView;
 use crate::recording::recorder::RunObserver;
-use crate::runner::{FinalReadBack, Runner, StepOutcome};
+use crate::runner::{FinalReadBack, Runner};
 use crate::steps::schedule::ScheduledAction;
 
+/// A condition that stops the run. It is evaluated after every simulation step.
+pub type StopCondition<'a> = &'a mut dyn FnMut(&ClusterView<'_>) -> bool;
+
 pub struct InteractiveRun {
-    guests: Option<Box<dyn GuestExecutor>>,
     runner: Runner<'static>,
 }
 
 impl InteractiveRun {
     /// Starts all servers and brokers at time 0.
     pub fn new(plan: Plan, cluster: &Cluster, observer: RunObserver<'static>) -> Self {
-        Self::on_engine(&Engine::Model, plan, cluster, observer, |_| None)
+        Self::on_engine(&Engine::Model, plan, cluster, observer)
     }
 
-    /// Like [`Self::new`]. `add_guests` adds the nodes of guest programs, and returns their
-    /// executor if there are any.
+    /// Like [`Self::new`], on any engine.
     pub fn on_engine(
         engine: &Engine,
         plan: Plan,
         cluster: &Cluster,
         observer: RunObserver<'static>,
-        add_guests: impl FnOnce(&mut GuestNodes<'_>) -> Option<Box<dyn GuestExecutor>>,
     ) -> Self {
         let processes = engine.processes(&plan, cluster);
         let mut runner = Runner::new(Arc::new(plan), cluster, observer, processes);
-        let guests = add_guests(&mut GuestNodes(&mut runner));
+
         runner.boot_servers();
-        Self { guests, runner }
+        Self { runner }
     }
 
     pub fn view(&self) -> ClusterView<'_> {
@@ -56,19 +56,29 @@ impl InteractiveRun {
 
     /// Runs until the condition holds, but not beyond `until`. Returns whether it holds.
     pub fn run_until(&mut self, until: Instant, condition: StopCondition<'_>) -> bool {
-        let until = until.min(self.runner.end_time());
-        if condition(&self.runner.view()) {
-            return true;
+        self.advance(until, &mut |runner| condition(&runner.view()))
+    }
+
+    /// Like [`Self::run_until`], but a violation satisfies the condition too.
+    pub fn run_until_or_violation(&mut self, until: Instant, condition: StopCondition<'_>) -> bool {
+        self.advance(until, &mut |runner| {
+            !runner.log.violations.is_empty() || condition(&runner.view())
+        })
+    }
+
+    fn advance(&mut self, until: Instant, condition: &mut dyn FnMut(&Runner<'_>) -> bool) -> bool {
+        let mut holds = condition(&self.runner);
+        if !holds {
+            self.runner.run_until(until.min(self.end_time()), &mut |runner| {
+                holds = condition(runner);
+                holds
+            });
         }
-        if let Some(guests) = &mut self.guests {
-            return GuestRun::drive(&mut self.runner, &mut **guests, until, condition);
-        }
-        while self.runner.step(until) == StepOutcome::Progressed {
-            if condition(&self.runner.view()) {
-                return true;
-            }
-        }
-        false
+        holds
+    }
+
+    pub fn has_violation(&self) -> bool {
+        !self.runner.log.violations.is_empty()
     }
 
     /// Executes a step now. Returns the nodes to which it was applied.
@@ -87,6 +97,11 @@ impl InteractiveRun {
     pub fn finish(mut self) -> Run {
         let end = self.runner.end_time();
         self.run_until(end, &mut |_| false);
+        self.abort()
+    }
+
+    /// Evaluates the run as far as it has got.
+    pub fn abort(self) -> Run {
         self.runner.finish(FinalReadBack::Run).0
     }
 }

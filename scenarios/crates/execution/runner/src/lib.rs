@@ -7,7 +7,6 @@ mod application;
 pub mod deploy;
 mod engine;
 mod evaluation;
-pub mod guests;
 pub mod interactive;
 mod observation;
 pub mod real_run;
@@ -19,7 +18,7 @@ mod steps;
 use ::application;
 
 pub use deploy::external;
-pub use engine::Engine;
+pub use engine::{Engine, STACK_SIZE, on_new_thread};
 pub use evaluation::cluster_errors::add_cluster_errors;
 pub use evaluation::memory;
 pub use observation::cluster_view;

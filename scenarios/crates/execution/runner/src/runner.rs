@@ -9,9 +9,11 @@
 //! history ─► invariants, expectations, outages, timeline
 //! ```
 
+mod guests;
+
 use std::sync::Arc;
 
-use cluster::Cluster;
+use cluster::{Broker, Cluster};
 use expectations::conditions::ConditionTracker;
 use history::{NodeEvent, RealEvent};
 use invariants::InvariantFailure;
@@ -25,9 +27,11 @@ use report::time::Micros;
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
 use scenario::plan::{Plan, PlannedStep};
+use world::guests::{GuestExecutor, GuestSetup};
 use world::{Fault, NodeId, Output};
 use zookeeper::event::QuorumPeerEvent;
 
+use self::guests::GuestFaults;
 use crate::application::Observation;
 use crate::deploy::setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
 use crate::deploy::{self, Deployment, Node, Processes};
@@ -142,7 +146,11 @@ pub(crate) fn run_to_end<'w>(
         Runner::new(Arc::new(plan.clone()), cluster, std::mem::take(observer), processes);
     runner.boot_servers();
     let end = runner.end_time();
-    while runner.step(end) == StepOutcome::Progressed {}
+    if runner.guests.is_some() {
+        runner.run_until(end, &mut |_| false);
+    } else {
+        while runner.step(end) == StepOutcome::Progressed {}
+    }
     runner
 }
 
@@ -175,6 +183,9 @@ const VIOLATIONS_MAX: usize = 20;
 /// A run in progress.
 pub(crate) struct Runner<'w> {
     pub(crate) plan: Arc<Plan>,
+    /// `None` without guest programs, and while their executor is in control.
+    guests: Option<Box<dyn GuestExecutor>>,
+    guest_faults: GuestFaults,
     pub(crate) deployment: Deployment,
     schedule: Schedule,
     setup: SetupPhase,
@@ -210,6 +221,25 @@ impl<'w> Runner<'w> {
         processes: Processes,
     ) -> Self {
         let mut deployment = deploy::deploy(&plan, cluster, processes.clone());
+        let mut guests = None;
+        if let Processes::WithGuests(programs) = &processes {
+            let brokers = Vec::from_iter(cluster.brokers.iter().map(Broker::client_address));
+            guests = Some(
+                programs.begin(GuestSetup {
+                    seed: plan.seed,
+                    nodes: deployment.add_guests(&plan, programs),
+                    bootstrap_servers: brokers.join(","),
+                    zookeeper_connect: cluster.connect_string.clone(),
+                    kafka_version: deployment.release.to_string(),
+                    workload_groups: plan
+                        .clients
+                        .iter()
+                        .filter_map(|client| client.work.group().map(str::to_owned))
+                        .collect(),
+                    has_log: observer.has_log(),
+                }),
+            );
+        }
         let is_real = matches!(processes, Processes::Real);
         if !observer.needs_io() {
             deployment.world.record_only_exits();
@@ -243,6 +273,8 @@ impl<'w> Runner<'w> {
         });
 
         Self {
+            guests,
+            guest_faults: GuestFaults::default(),
             schedule,
             setup: SetupPhase::new(&deployment),
             steps: StepExecutor::default(),
@@ -407,6 +439,18 @@ impl<'w> Runner<'w> {
                 Some(TimelineKind::Event)
             }
             Level::Debug => None,
+            // Tasks run between simulation steps, so no step is known to have caused this line.
+            _ if self.deployment.guests.contains(&node) => {
+                let entry = timeline_entries::of_event(
+                    at,
+                    TimelineKind::Event,
+                    node,
+                    event,
+                    &self.deployment,
+                );
+                self.log.add_to_timeline(entry);
+                None
+            }
             // A rolling restart reports the results of its own health checks.
             _ if self.rollers.is_tool(node) => None,
             Level::Info => Some(TimelineKind::Event),
@@ -743,6 +787,7 @@ impl<'w> Runner<'w> {
             steps.prepare(step, undo, plan, deployment, schedule, restart_manager);
         if undo.is_none() {
             self.evaluator.step_executed(&step.action);
+            self.guest_faults.add(step, &faults, &self.deployment.guests);
         }
         let is_fault = undo.is_none() && step.action.kind.is_disturbance();
         self.evaluator.expectations.action_executed(now, is_fault);
@@ -799,6 +844,7 @@ impl<'w> Runner<'w> {
         if let Fault::Wipe { node } = fault {
             self.deployment.disk_wiped(*node);
         }
+
         if let Some(faults) = &mut self.real_faults {
             faults.push(fault.clone());
         }
@@ -860,12 +906,14 @@ impl<'w> Runner<'w> {
         let end = self.now();
         self.deployment.history.now = end;
         let is_complete = self.is_complete();
+        let untested_guests = self.finish_guests(is_complete);
         let (metrics, requests) = self.recorder.finish_monitoring(&self.deployment);
 
         let Self { plan, deployment, steps, evaluator, log, service, .. } = &mut self;
         let violations_before_end = log.violations.len();
         let Evaluation { mut expectations, exemptions, losses, metadata_loss, mut inconclusive } =
             evaluator.finish(plan, deployment, steps, log, is_complete);
+        inconclusive.extend(untested_guests);
 
         let clients = summary::clients(plan, deployment);
         let readers = summary::readers(&deployment.history.kafka);
@@ -943,6 +991,8 @@ impl<'w> Runner<'w> {
         run.clients = clients;
         run.readers = readers;
         run.application = application;
+        run.has_guests = !self.plan.guests.is_empty();
+        run.has_only_guests = run.has_guests && self.deployment.cluster_nodes().next().is_none();
 
         run.exemptions = summary::exemptions(&self.evaluator.invariants, &self.deployment);
         run.exemptions.extend(exemptions);

@@ -351,7 +351,6 @@ impl<'a> Viewer<'a> {
             self.plan.clone(),
             self.cluster,
             RunObserver::default(),
-            |_| None,
         );
         running.run_until(at, &mut |_| false);
         let state = running.view().describe(&DescriptionFilter {

@@ -26,6 +26,6 @@ impl Scenario {
             return Ok(found);
         }
         let text = found.render(false, &Style::default());
-        Err(ScenarioFailure { kind: FailureKind::Search(Box::new(found)), text })
+        Err(ScenarioFailure::new(FailureKind::Search(Box::new(found)), text))
     }
 }

@@ -1,21 +1,23 @@
 //! The error that a test reports when a scenario fails.
 
 use std::fmt;
-use std::path::PathBuf;
 
-use render::{html, text};
-use report::run::{Run, Verdict};
-use report::style::{Style, pluralize};
+use report::run::{InconclusiveKind, Run, Verdict};
+use report::style::pluralize;
 
 use crate::ScenarioError;
-use crate::seeds::{SEED_VARIABLE, SEEDS_VARIABLE};
+use crate::explanation::{Explanation, explain, footer};
+use crate::test_case::TestCase;
 
-/// Describes why a scenario failed. `{}` and `{:?}` show the verdict, the first failure with the
-/// events before it, and the commands that reproduce the run.
+/// Why a scenario did not pass. `{}` and `{:?}` show the short report with its cause, the command
+/// that replays the seed, and the paths of the shrunk scenario and the HTML report. These files are
+/// in `target/rehearsal`, or in the directory that `REHEARSAL_OUT` names.
+#[must_use]
 #[derive(Clone)]
 pub struct ScenarioFailure {
-    pub(crate) kind: FailureKind,
-    pub(crate) text: String,
+    kind: FailureKind,
+    text: String,
+    shrunk_steps: Option<usize>,
 }
 
 /// The reason why a scenario did not pass.
@@ -26,43 +28,43 @@ pub enum FailureKind {
     Run(Box<Run>),
     /// All runs passed, but none reached this coverage point, which `sometimes` requires.
     PointNotReached(String),
+    /// All runs passed, but in most of them the guest clients finished before the first fault.
+    WorkloadNotFaulted,
+    /// A [`Sim`](crate::Sim) reached its timeout or the end of the scenario while the test waited.
+    TimedOut,
     /// This fault search failed or was inconclusive.
     #[cfg(feature = "application")]
     Search(Box<render::search::Search>),
-    /// Nothing was run: the scenario, its cluster or its seeds are invalid.
+    /// The scenario, its cluster, its seeds or an argument of a `Sim` method is invalid.
     Invalid(ScenarioError),
 }
 
 impl ScenarioFailure {
-    /// Creates the failure for `run`, which followed `passed` passing runs. `command` reproduces it
-    /// outside the test.
-    pub(crate) fn new(run: Run, command: Option<String>, passed: usize) -> Self {
-        let commands: Vec<_> = std::iter::once(run.reproduce.clone()).chain(command).collect();
-        let mut text = text::failure(&run, &commands, &Style::default());
-        if passed > 0 {
-            let seeds = pluralize(passed as u64, "seed", "seeds");
-            text = format!("{seeds} passed before this one:\n{text}");
-        }
-        if let (Some(directory), Some(page)) = (report_directory(), html::page(&run)) {
-            let path = directory.join(format!("{}-{}.html", run.scenario, run.seed));
-            let written =
-                std::fs::create_dir_all(&directory).and_then(|()| std::fs::write(&path, page));
-            let path = path.display();
-            text.push_str(&match written {
-                Ok(()) => format!("\nHTML report: {path}\n"),
-                Err(error) => format!("\nThe report {path} could not be written: {error}\n"),
-            });
-        }
-        Self { kind: FailureKind::Run(Box::new(run)), text }
+    pub(crate) fn new(kind: FailureKind, text: String) -> Self {
+        Self { kind, text, shrunk_steps: None }
     }
 
-    pub(crate) fn point_not_reached(coverage_point: &str, runs: usize) -> Self {
-        let text = format!(
-            "INCONCLUSIVE  none of {runs} runs reached the coverage point \
-             `{coverage_point}`\nThe scenario expects at least one run to reach it. Try more \
-             seeds ({SEEDS_VARIABLE}=1..500), or fix the scenario.\n"
-        );
-        Self { kind: FailureKind::PointNotReached(coverage_point.to_owned()), text }
+    pub(crate) fn of_run(case: &TestCase, run: Run) -> Self {
+        let Explanation { text, shrunk_steps } = explain(case, &run);
+        Self { kind: FailureKind::Run(Box::new(run)), text, shrunk_steps }
+    }
+
+    /// The failure of a run that passed, but cannot be replayed.
+    pub(crate) fn not_repeated(case: &TestCase, mut run: Run, divergence: &str) -> Self {
+        run.inconclusive_reasons.push(InconclusiveKind::NotDeterministic.with(divergence.into()));
+        run.conclude();
+        let title = format!("INCONCLUSIVE  {}  seed {}", run.scenario, run.seed);
+        let text = format!("{title}\n{divergence}\n{}", footer(case));
+        Self::new(FailureKind::Run(Box::new(run)), text)
+    }
+
+    /// Says how many seeds passed before this failure.
+    pub(crate) fn after(mut self, passed: usize) -> Self {
+        if passed > 0 {
+            self.text +=
+                &format!("{} passed before this one.\n", pluralize(passed as u64, "seed", "seeds"));
+        }
+        self
     }
 
     /// The reason why the scenario did not pass.
@@ -78,8 +80,13 @@ impl ScenarioFailure {
             FailureKind::Search(search) => {
                 Some(&search.run).filter(|run| run.verdict != Verdict::Pass)
             }
-            FailureKind::PointNotReached(_) | FailureKind::Invalid(_) => None,
+            _ => None,
         }
+    }
+
+    /// The number of steps in the shrunk scenario, if the failure could be shrunk.
+    pub fn shrunk_steps(&self) -> Option<usize> {
+        self.shrunk_steps
     }
 
     /// The seed of the failed run, if there is one.
@@ -100,7 +107,8 @@ impl ScenarioFailure {
 
 impl From<ScenarioError> for ScenarioFailure {
     fn from(error: ScenarioError) -> Self {
-        Self { text: error.to_string(), kind: FailureKind::Invalid(error) }
+        let text = error.to_string();
+        Self::new(FailureKind::Invalid(error), text)
     }
 }
 
@@ -118,15 +126,11 @@ impl fmt::Debug for ScenarioFailure {
 
 impl std::error::Error for ScenarioFailure {}
 
-/// The directory for HTML reports of failed tests, if `REHEARSAL_HTML` is set.
-pub(crate) fn report_directory() -> Option<PathBuf> {
-    std::env::var_os("REHEARSAL_HTML").map(PathBuf::from)
-}
-
-/// The command that reruns the current test with this seed.
-pub(crate) fn rerun_command(seed: u64) -> String {
-    let thread = std::thread::current();
-    let test = thread.name().filter(|name| *name != "main");
-    let test = test.map(|test| format!(" {test}")).unwrap_or_default();
-    format!("{SEED_VARIABLE}={seed} cargo test{test}")
+/// Unlike `expect`, this prints nothing but the failure.
+#[track_caller]
+pub(crate) fn or_panic<T>(result: Result<T, ScenarioFailure>) -> T {
+    match result {
+        Ok(value) => value,
+        Err(failure) => panic!("{failure}"),
+    }
 }

@@ -12,7 +12,7 @@
 //!     .duration(secs(30))
 //!     .cluster(cluster().controllers(3).brokers(3).topic(orders))
 //!     .client(client("shop").does(produce("orders").rate(20).acks(Acks::All)))
-//!     .step(kill("leader(orders-0)").at(secs(5)))
+//!     .step(kill(leader("orders", 0)).at(secs(5)))
 //!     .build()?;
 //! scenario.seeds(1..=2).assert_holds();
 //! # Ok(())
@@ -21,10 +21,11 @@
 //!
 //! | Item | Purpose |
 //! |---|---|
-//! | [`Scenario`] | a cluster, clients, faults and expectations, from a file, a string or [`build`]
-//! | | [`tests!`] | generates one test per scenario file in a directory | | [`Sim`] | a run that
-//! the test drives step by step | | [`Run`] | the result of a run: verdict, violations and outages
-//! |
+//! | [`Scenario`] | a cluster, clients, faults and expectations, from a file or from [`build`] |
+//! | `guest` | sockets, files, clients and assertions for your own async code |
+//! | [`Sim`] | a run that the test drives step by step |
+//! | [`Run`] | the result of a run: verdict, violations and outages |
+//! | [`tests!`] | generates one test per scenario file in a directory |
 //!
 //! No feature is enabled by default, so that a test compiles only what it uses:
 //!
@@ -33,32 +34,33 @@
 //! | `guests` | runs your async code as nodes |
 //! | `application` | runs your unmodified program as a node, and adds `Scenario::search` |
 //! | `import` | reads the cluster from Compose, properties, Kubernetes or Helm files |
+//! | `proptest` | adds `strategies`, which generate clusters and faults |
 //! | `apache` | runs Apache Kafka's own code instead of the model |
+//!
+//! `docs/how-to/test-in-rust.md` has the profile settings that make simulations fast.
 //!
 //! This crate follows semantic versioning. The other `rehearsal-…` crates are internal and may
 //! change in any release.
-//!
-//! If you run many seeds, enable optimisation for dependencies. The first build takes several times
-//! longer, but each run is several times faster:
-//!
-//! ```toml
-//! [profile.dev.package."*"]
-//! opt-level = 1
-//! ```
 
 #![warn(missing_docs)]
 
 #[cfg(feature = "application")]
 mod application;
+mod builder;
 mod cluster_state;
+mod execution;
+mod explanation;
 mod failure;
 #[cfg(feature = "guests")]
-mod guest_program;
+pub mod guest;
+#[cfg_attr(not(feature = "guests"), path = "no_guest_code.rs")]
+mod guest_code;
 mod runnable_scenario;
 mod seeds;
 mod sim;
 #[cfg(feature = "proptest")]
 pub mod strategies;
+mod test_case;
 
 #[doc(inline)]
 #[cfg(feature = "apache")]
@@ -74,13 +76,14 @@ pub use report::run::{Run, Verdict};
 pub use scenario::{ScenarioError, TargetCluster};
 
 pub use cluster_state::ClusterState;
+pub use execution::PassedRuns;
 pub use failure::{FailureKind, ScenarioFailure};
-pub use runnable_scenario::{PassedRuns, Scenario};
-pub use sim::{Sim, TimedOut};
+pub use runnable_scenario::Scenario;
+pub use sim::Sim;
 
 /// Builds scenarios in Rust.
 pub mod build {
-    pub use crate::runnable_scenario::Build;
+    pub use crate::builder::Builder;
     pub use scenario::build::*;
 }
 
@@ -115,14 +118,4 @@ pub mod results {
     };
     pub use report::service::*;
     pub use report::time::Period;
-}
-
-/// The API for [`Scenario::guest`] programs: [`Net`](guest::Net), and madsim's time, tasks and
-/// randomness. Requires the feature `guests` and `--cfg madsim`.
-#[cfg(feature = "guests")]
-pub mod guest {
-    pub use ::guest::{GuestStream, rand, task, time};
-
-    #[doc(inline)]
-    pub use crate::guest_program::{GuestOutcome, Net};
 }

@@ -1,29 +1,21 @@
 //! A scenario that a test can run.
 
 use std::ops::RangeInclusive;
+use std::panic::Location;
 use std::path::{Path, PathBuf};
 
 use cluster::shell::quote;
 use cluster::{Cluster, ImportOptions};
-use report::run::{Run, Verdict};
-use report::run_data;
-use scenario::plan::{self, Plan};
-
-use crate::build::Builder;
-use crate::failure::{self, ScenarioFailure};
-#[cfg(feature = "guests")]
-use crate::guest_program::{GuestOutcome, GuestSpec, Net, add_guests};
-use crate::seeds::seeds_to_run;
-use crate::sim::Sim;
-use crate::{ScenarioError, TargetCluster};
 use explore::chaos::ChaosSource;
-use explore::diagnosis;
-use explore::parallel::STACK_SIZE;
 use logging::Logger;
-use runner::add_cluster_errors;
-use runner::interactive::InteractiveRun;
-use runner::{Engine, RunObserver};
-use scenario::move_to_variant;
+use runner::Engine;
+use scenario::selector::Selector;
+use scenario::{ScenarioNames, move_to_variant};
+
+use crate::build::{Builder, RandomFaults};
+use crate::guest_code::GuestCode;
+use crate::test_case::{TestCase, warn};
+use crate::{ScenarioError, TargetCluster};
 
 /// A runnable scenario, loaded from a file, parsed from a string or built in Rust.
 ///
@@ -43,6 +35,7 @@ use scenario::move_to_variant;
 /// # }
 /// ```
 #[derive(Clone, Debug)]
+#[must_use = "a scenario does nothing until it is run, for example with `assert_holds`"]
 pub struct Scenario {
     pub(crate) scenario: scenario::Scenario,
     /// The path of the file, if the scenario was opened from one.
@@ -50,14 +43,15 @@ pub struct Scenario {
     pub(crate) target: TargetCluster,
     pub(crate) seeds: RangeInclusive<u64>,
     is_chaos: bool,
+    /// Whether `chaos_with` has replaced the `[chaos]` table.
+    has_own_chaos: bool,
     /// Whether the commands of a scenario file may run.
     allows_commands: bool,
     pub(crate) import_options: ImportOptions,
     /// The engine is created late, because it depends on the cluster.
     #[cfg(feature = "apache")]
     apache: Option<apache::EngineOptions>,
-    #[cfg(feature = "guests")]
-    guests: Vec<GuestSpec>,
+    pub(crate) guests: GuestCode,
 }
 
 impl Scenario {
@@ -93,36 +87,36 @@ impl Scenario {
     ///
     /// let scenario = Scenario::builder("orders-survive-a-broker")
     ///     .duration(secs(30))
-    /// .cluster(cluster().zookeepers(3).brokers(3).kafka_version("2.5").topic(topic("orders").partitions(1)))
-    /// .client(client("shop").does(produce("orders").rate(5)))
-    /// .step(kill("kafka-*").id("down").at(secs(12)))
-    /// .expect(outage("produce(shop)").begins(time_of("down")..=time_of("down") +
-    /// secs(1)).never_ends())     .build()?;
+    ///     .cluster(cluster().zookeepers(3).brokers(3).kafka_version("2.5").topic(topic("orders")))
+    ///     .client(client("shop").does(produce("orders").rate(5)))
+    ///     .step(kill(brokers()).at(secs(12)))
+    ///     .expect(outage("produce(shop)").begins(secs(12)..=secs(13)).never_ends())
+    ///     .build()?;
     /// # drop(scenario);
     /// # Ok(())
     /// # }
     /// ```
     pub fn builder(name: &str) -> Builder {
-        Builder::new(name).with_call_sites()
+        Builder::new(name)
     }
 
     fn parse_named(text: &str, name: &str) -> Result<Self, ScenarioError> {
         Ok(Self::new(scenario::parse(text, name)?))
     }
 
-    fn new(scenario: scenario::Scenario) -> Self {
+    pub(crate) fn new(scenario: scenario::Scenario) -> Self {
         Self {
             path: None,
             target: TargetCluster::FromScenario,
             seeds: scenario.seed.map_or(1..=1, |seed| seed..=seed),
             is_chaos: false,
+            has_own_chaos: false,
             allows_commands: false,
             import_options: ImportOptions::default(),
             #[cfg(feature = "apache")]
             apache: None,
             scenario,
-            #[cfg(feature = "guests")]
-            guests: Vec::new(),
+            guests: GuestCode::default(),
         }
     }
 
@@ -133,7 +127,6 @@ impl Scenario {
     }
 
     /// Allows the commands in the `[application]` table of a file from [`Self::open`] to run.
-    #[must_use]
     pub fn allow_commands(mut self) -> Self {
         self.allows_commands = true;
         self
@@ -141,7 +134,6 @@ impl Scenario {
 
     /// Lets the application's dependencies and scripts reach a remote host, whose data they may
     /// change.
-    #[must_use]
     pub fn allow_host(mut self, host: &str) -> Self {
         if let Some(application) = &mut self.scenario.application {
             application.value.allowed_hosts.push(host.to_owned());
@@ -150,7 +142,6 @@ impl Scenario {
     }
 
     /// Lets the scenario and its cluster files refer to files in a directory outside their project.
-    #[must_use]
     pub fn allow_read(mut self, directory: impl Into<PathBuf>) -> Self {
         self.import_options.readable.push(directory.into());
         self
@@ -159,7 +150,6 @@ impl Scenario {
     /// Runs the scenario on this cluster instead of its own. Accepts the paths of one or more
     /// cluster files. Errors in these files are reported when the scenario is run. Requires the
     /// feature `import`.
-    #[must_use]
     pub fn on(mut self, cluster: impl Into<TargetCluster>) -> Self {
         self.target = cluster.into();
         self
@@ -195,7 +185,6 @@ impl Scenario {
 
     /// Sets the seed, which is 1 by default. The environment variables `REHEARSAL_SEED=17` and
     /// `REHEARSAL_SEEDS=1..50` take precedence.
-    #[must_use]
     pub fn seed(self, seed: u64) -> Self {
         self.seeds(seed..=seed)
     }
@@ -203,136 +192,56 @@ impl Scenario {
     /// Replaces the timeline with random faults generated from each seed. All invariants are
     /// checked, and so is every expectation that names no step. The other expectations are listed
     /// on stderr, and it is an error if there are only those. With an applicable expectation, one
-    /// host or zone fails at a time.
-    #[must_use]
+    /// host or zone fails at a time. The faults and the recovery determine the length of a run,
+    /// which is usually several minutes, whatever the `duration`.
+    ///
+    /// With guests, the `duration` stays, and all faults begin and end in its first half. They hit
+    /// any number of guest servers, and one node of the cluster at a time.
     pub fn chaos(mut self) -> Self {
         self.is_chaos = true;
         self
     }
 
+    /// Like [`Self::chaos`], with other kinds of faults or fewer targets.
+    ///
+    /// # Errors
+    /// The selector of the targets is invalid.
+    #[track_caller]
+    pub fn chaos_with(mut self, faults: RandomFaults) -> Result<Self, ScenarioError> {
+        match faults.try_into() {
+            Ok(section) => self.scenario.chaos = Some(section),
+            Err(error) => return Err(ScenarioError::at_caller(error)),
+        }
+
+        self.has_own_chaos = true;
+        Ok(self.chaos())
+    }
+
     /// Sets the range of seeds. The scenario runs once per seed. An empty range is reported as an
     /// error when the scenario is run.
-    #[must_use]
     pub fn seeds(mut self, seeds: RangeInclusive<u64>) -> Self {
         self.seeds = seeds;
         self
     }
 
-    /// Adds a guest program: async code on madsim's tokio-like API that runs as a node with this
-    /// name. It starts together with the clients of the scenario, is killed and paused with its
-    /// node, and is started again when the node is restarted. To use it in steps, the scenario must
-    /// declare it (`guests = ["shop"]`).
-    ///
-    /// The run fails if the program panics or returns an error. If its return type is a `Result`,
-    /// it must finish before the run ends.
-    ///
-    /// Use madsim's time, task and random number APIs ([`crate::guest`]). Any other source of
-    /// nondeterminism makes runs unreproducible. See `scenarios/examples/health-check` for a
-    /// complete test.
-    #[cfg(feature = "guests")]
-    #[must_use]
-    pub fn guest<F, L>(mut self, name: &str, program: F) -> Self
-    where
-        F: Fn(Net) -> L + Send + Sync + 'static,
-        L: Future<Output: GuestOutcome> + Send + 'static,
-    {
-        self.guests.retain(|guest| guest.name != name);
-        self.guests.push(GuestSpec::new(name, program));
-        if !self.scenario.guests.iter().any(|guest| guest.value == name) {
-            self.scenario.guests.push(name.to_owned().into());
-        }
-        self
-    }
-
-    /// Runs the scenario with every seed, and returns all runs regardless of their verdicts.
+    /// Opens a scenario file that runs with this scenario's guests and final checks. Use it to turn
+    /// the shrunk scenario of a failure into a regression test.
     ///
     /// # Errors
-    /// The cluster files or the seeds are invalid, or the scenario refers to something that does
-    /// not exist in the cluster.
-    pub fn run(&self) -> Result<Vec<Run>, ScenarioError> {
-        let cluster = self.cluster()?;
-        Ok(seeds_to_run(&self.seeds)?.map(|seed| self.run_on(&cluster, seed)).collect())
-    }
-
-    /// Runs the scenario with every seed and stops at the first failure.
-    ///
-    /// With more than one seed, each coverage point listed in `sometimes` must be reached by at
-    /// least one run.
-    ///
-    /// # Errors
-    /// The first run whose verdict is not [`Verdict::Pass`], or the reason why nothing could be
-    /// run.
-    pub fn holds(&self) -> Result<PassedRuns, ScenarioFailure> {
-        let cluster = self.cluster()?;
-        let mut runs = Vec::new();
-        for seed in seeds_to_run(&self.seeds)? {
-            let run = self.run_on(&cluster, seed);
-            if run.verdict != Verdict::Pass {
-                return Err(ScenarioFailure::new(run, self.command(seed), runs.len()));
-            }
-            runs.push(run);
+    /// The errors of [`Self::open`], or the file lacks one of this scenario's expectations.
+    pub fn replay(&self, path: impl AsRef<Path>) -> Result<Self, ScenarioError> {
+        let file = Self::open(path)?;
+        let saved = file.scenario.expect.claims();
+        let claims = self.scenario.expect.claims();
+        if let Some(claim) = claims.iter().find(|claim| !saved.contains(claim)) {
+            let message = format!("the file does not expect `{claim}`, so it would not be checked");
+            let help = "add it to the file's [expect] table, or remove it from this test";
+            return Err(ScenarioError::in_file(&file.scenario.source.file, message).with_help(help));
         }
-
-        let is_missing = |coverage_point: &str| {
-            runs.iter()
-                .all(|run| run.coverage_points.iter().all(|reached| reached != coverage_point))
-        };
-        match self
-            .scenario
-            .expect
-            .sometimes
-            .iter()
-            .find(|coverage_point| runs.len() > 1 && is_missing(coverage_point))
-        {
-            Some(coverage_point) => {
-                Err(ScenarioFailure::point_not_reached(coverage_point, runs.len()))
-            }
-            None => Ok(PassedRuns(runs)),
-        }
+        Ok(Self { guests: self.guests.clone(), ..file })
     }
 
-    /// Like [`Self::holds`], but panics with a description of the first failure and the commands
-    /// that reproduce it.
-    #[track_caller]
-    pub fn assert_holds(&self) -> PassedRuns {
-        // A closure would lose the caller's location from `#[track_caller]`.
-        match self.holds() {
-            Ok(runs) => runs,
-            Err(failure) => panic!("{failure}"),
-        }
-    }
-
-    /// Starts a run that the test controls step by step.
-    ///
-    /// ```
-    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// use rehearsal::Scenario;
-    ///
-    /// let scenario = Scenario::parse(r#"
-    ///     name     = "stepping"
-    ///     duration = "60s"
-    ///     cluster  = { zookeeper = 3 }
-    /// "#)?;
-    /// let mut sim = scenario.start(1)?;
-    /// sim.step_until(|state| state.has_quorum())?;
-    /// let dead = sim.kill("zk.leader");
-    /// sim.step_until(|state| {
-    ///     state.has_quorum() && state.zookeeper_leader().as_ref() != dead.first()
-    /// })?;
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    /// The cluster files are invalid, or the scenario refers to something that does not exist in
-    /// the cluster.
-    pub fn start(&self, seed: u64) -> Result<Sim, ScenarioError> {
-        let cluster = self.cluster()?;
-        let run =
-            self.interactive(&cluster, seed, failure::rerun_command(seed), Logger::for_test());
-        Ok(Sim::new(run, self.scenario.clone(), cluster, seed))
-    }
-
+    /// Resolves the cluster, and checks that the scenario can run on it.
     pub(crate) fn cluster(&self) -> Result<Cluster, ScenarioError> {
         if self.scenario.application.is_some() && !cfg!(feature = "application") {
             let message = "running an application requires the feature `application`";
@@ -344,13 +253,24 @@ impl Scenario {
             self.scenario.reject_commands("if you trust the file, call `allow_commands()`")?;
         }
         let cluster = self.target.resolve_with(&self.scenario, &self.import_options)?;
-        if self.is_chaos && self.chaos_source(&cluster).scope()?.tests_no_expectation() {
-            let message = "no expectation applies to random faults, because each one names a step";
-            let help = "expect a limit on outages or no data loss, or remove the expectations";
-            return Err(ScenarioError::in_file(&self.scenario.source.file, message).with_help(help));
+        self.check_guests()?;
+        if self.is_chaos {
+            let scope = self.chaos_source(&cluster).scope()?;
+            if scope.tests_no_expectation() {
+                let message =
+                    "no expectation applies to random faults, because each one names a step";
+                let help = "expect a limit on outages or no data loss, or remove the expectations";
+                return Err(
+                    ScenarioError::in_file(&self.scenario.source.file, message).with_help(help)
+                );
+            }
+            if let Some(warning) = scope.warning() {
+                warn(&warning);
+            }
         }
         if !self.runs_on_model() {
-            self.engine(&cluster)?.prepare(&self.plan(&cluster, 1), &cluster)?;
+            let case = self.test_case(&cluster, 1)?;
+            case.engine.prepare(&case.plan(), &cluster)?;
         } else if self.scenario.apache.is_some() {
             let message = "this scenario was saved from a run on Apache's code";
             let help = "call `on_apache` (feature `apache`), or remove the [apache] table";
@@ -359,43 +279,53 @@ impl Scenario {
         Ok(cluster)
     }
 
-    fn run_on(&self, cluster: &Cluster, seed: u64) -> Run {
-        // Determine the command and the logger on this thread, which has the name of the current
-        // test and its `tracing` subscriber.
-        let command = failure::rerun_command(seed);
-        let logger = Logger::for_test();
-        let mut run = with_large_stack(|| {
-            let run = self.interactive(cluster, seed, command.clone(), logger).finish();
-            // The HTML report includes a diagnosis. That needs extra runs, which must not execute
-            // the test's guest programs or application again.
-            let has_report = run.verdict == Verdict::Fail && run_data::recording(&run).is_some();
-            if has_report && run.application.is_none() && !self.has_guests() && self.runs_on_model()
-            {
-                let plan = self.plan(cluster, seed);
-                return diagnosis::run(&plan, cluster, &mut observer(&plan, command));
-            }
-            run
-        });
-        add_cluster_errors(&mut run, cluster);
-        run
+    fn check_guests(&self) -> Result<(), ScenarioError> {
+        if self.guests.engine().is_none() {
+            return Ok(());
+        }
+        let declared = Vec::from_iter(self.scenario.guests.iter().map(|guest| &guest.value));
+        let programs = [self.guests.servers(), self.guests.clients()].concat();
+        let message = if programs.is_empty() {
+            "a `final_check` needs a guest".to_owned()
+        } else if let Some(name) = programs.iter().find(|name| !declared.contains(name)) {
+            format!("the file does not list `{name}` in `guests`")
+        } else if self.scenario.expect.recovery.is_some() {
+            "`recovers` cannot tell whether a guest has recovered; test that in a `guest_client`"
+                .to_owned()
+        } else if self.scenario.application.is_some() {
+            "a scenario cannot have both guests and an application".to_owned()
+        } else {
+            return Ok(());
+        };
+        Err(ScenarioError::in_setup(message))
     }
 
-    fn interactive(
+    #[track_caller]
+    pub(crate) fn test_case(
         &self,
         cluster: &Cluster,
         seed: u64,
-        command: String,
-        logger: Option<Logger>,
-    ) -> InteractiveRun {
-        let plan = self.plan(cluster, seed);
-        let observer = RunObserver { logger, ..observer(&plan, command) };
-        let engine = self.engine(cluster).expect("the engine was created with the cluster");
-        #[cfg(feature = "guests")]
-        return InteractiveRun::on_engine(&engine, plan, cluster, observer, |nodes| {
-            add_guests(&self.guests, cluster, seed, nodes)
-        });
-        #[cfg(not(feature = "guests"))]
-        InteractiveRun::on_engine(&engine, plan, cluster, observer, |_| None)
+    ) -> Result<TestCase, ScenarioError> {
+        let scenario = if self.is_chaos {
+            self.chaos_source(cluster).generate(seed)?.0
+        } else {
+            self.scenario.clone()
+        };
+        Ok(TestCase {
+            scenario,
+            is_chaos: self.is_chaos,
+            cluster: cluster.clone(),
+            cluster_files: match &self.target {
+                TargetCluster::Files(files) => files.clone(),
+                _ => Vec::new(),
+            },
+            engine: self.engine(cluster)?,
+            seed,
+            caller: Location::caller(),
+            shell_command: self.command(seed),
+            // Only the test's own thread has its `tracing` subscriber.
+            logger: Logger::for_test(),
+        })
     }
 
     fn runs_on_model(&self) -> bool {
@@ -411,41 +341,23 @@ impl Scenario {
         if let Some(options) = self.apache.clone() {
             return Ok(apache::engine(options.for_scenario(&self.scenario, cluster)?)?);
         }
-        Ok(Engine::Model)
+        Ok(self.guests.engine().unwrap_or_default())
     }
 
     fn chaos_source(&self, cluster: &Cluster) -> ChaosSource {
-        ChaosSource::Scenario(Box::new(self.scenario.clone()), Box::new(cluster.clone()))
-    }
-
-    fn plan(&self, cluster: &Cluster, seed: u64) -> Plan {
-        let generated = self.is_chaos.then(|| {
-            let source = self.chaos_source(cluster);
-            if seeds_to_run(&self.seeds).is_ok_and(|mut seeds| seeds.next() == Some(seed))
-                && let Some(warning) = source.scope().ok().and_then(|scope| scope.warning())
-            {
-                eprintln!("warning: {warning}");
-            }
-            source
-                .generate(seed)
-                .unwrap_or_else(|error| {
-                    panic!("seed {seed} generated an invalid scenario: {error}")
-                })
-                .0
-        });
-        plan::make_plan(generated.as_ref().unwrap_or(&self.scenario), cluster, seed)
-    }
-
-    fn has_guests(&self) -> bool {
-        #[cfg(feature = "guests")]
-        return !self.guests.is_empty();
-        #[cfg(not(feature = "guests"))]
-        false
+        let mut scenario = self.scenario.clone();
+        if !self.guests.clients().is_empty() {
+            // A workload must finish, so it is not a target by default.
+            let mut targets = self.guests.servers();
+            targets.extend(ScenarioNames::new(&scenario, cluster).cluster_nodes().cloned());
+            scenario.chaos.get_or_insert_default().nodes.get_or_insert(Selector::nodes(targets));
+        }
+        ChaosSource::Scenario(Box::new(scenario), Box::new(cluster.clone()))
     }
 
     /// The shell command that runs the scenario outside a test, if there is one.
     fn command(&self, seed: u64) -> Option<String> {
-        if !self.scenario.guests.is_empty() || !self.runs_on_model() {
+        if !self.scenario.guests.is_empty() || !self.runs_on_model() || self.has_own_chaos {
             return None;
         }
 
@@ -474,58 +386,5 @@ impl Scenario {
             allowed += &format!(" --allow-read {}", quote(&directory.to_string_lossy()));
         }
         Some(format!("rehearsal run {file}{chaos} --seed {seed}{kafka_variant}{allowed}{cluster}"))
-    }
-}
-
-fn observer(plan: &Plan, reproduce_command: String) -> RunObserver<'static> {
-    let observer =
-        RunObserver { reproduce_command, stops_at_memory_limit: true, ..RunObserver::default() };
-    if failure::report_directory().is_some() { observer.with_report(plan) } else { observer }
-}
-
-/// Calls `run` on a thread with a stack large enough for unoptimised builds, because test threads
-/// have a smaller one. Propagates panics.
-fn with_large_stack<R: Send>(run: impl FnOnce() -> R + Send) -> R {
-    std::thread::scope(|scope| {
-        let thread = std::thread::Builder::new().stack_size(STACK_SIZE).spawn_scoped(scope, run);
-        let result = thread.expect("the OS can spawn a thread").join();
-        result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-    })
-}
-
-/// Finishes a [`Builder`].
-pub trait Build {
-    /// Finishes the scenario.
-    ///
-    /// # Errors
-    /// The scenario is invalid. Each error names the affected step, client or topic.
-    fn build(&self) -> Result<Scenario, ScenarioError>;
-}
-
-impl Build for Builder {
-    fn build(&self) -> Result<Scenario, ScenarioError> {
-        let scenario = scenario::Scenario::try_from(self.clone())?;
-        scenario.validate()?;
-        Ok(Scenario::new(scenario))
-    }
-}
-
-/// The runs of a scenario that passed, ordered by seed.
-#[derive(Clone)]
-pub struct PassedRuns(Vec<Run>);
-
-impl std::ops::Deref for PassedRuns {
-    type Target = [Run];
-
-    fn deref(&self) -> &[Run] {
-        &self.0
-    }
-}
-
-/// Shows only the seeds, because the debug output of a run is too long.
-impl std::fmt::Debug for PassedRuns {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let seeds: Vec<_> = self.0.iter().map(|run| run.seed).collect();
-        write!(f, "passed with seeds {seeds:?}")
     }
 }

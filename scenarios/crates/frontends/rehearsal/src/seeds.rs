@@ -14,6 +14,11 @@ pub fn seeds_to_run(own: &RangeInclusive<u64>) -> Result<RangeInclusive<u64>, Sc
     choose_seeds(|name| std::env::var(name).ok(), own)
 }
 
+/// Whether the environment asks for a single seed.
+pub fn is_replay() -> bool {
+    std::env::var_os(SEED_VARIABLE).is_some()
+}
+
 fn choose_seeds(
     variable: impl Fn(&str) -> Option<String>,
     own: &RangeInclusive<u64>,

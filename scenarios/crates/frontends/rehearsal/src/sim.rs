@@ -1,21 +1,21 @@
 //! A run that a test controls step by step.
 
-use std::fmt;
+use std::panic::Location;
 use std::time::Duration;
 
-use cluster::Cluster;
 use machine::Instant;
-use report::run::Run;
+use report::run::{Run, Verdict};
 use runner::add_cluster_errors;
-use runner::cluster_view::ClusterView;
-use runner::interactive::InteractiveRun;
+use runner::interactive::{InteractiveRun, StopCondition};
 use scenario::action::ActionKind;
+use scenario::build::{self, Builder, ConditionArg, Nodes, Step};
 use scenario::step::StepEntry;
 use scenario::{Scenario, plan};
 
-use crate::ScenarioError;
-use crate::build::{self, Builder, Step};
-use crate::cluster_state::ClusterState;
+use crate::explanation::footer;
+use crate::failure::or_panic;
+use crate::test_case::TestCase;
+use crate::{ClusterState, FailureKind, ScenarioError, ScenarioFailure};
 
 /// How long a test waits for a condition by default.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -25,7 +25,7 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 ///
 /// ```
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// use rehearsal::{Scenario, Verdict, build::*};
+/// use rehearsal::{Scenario, build::*};
 ///
 /// let scenario = Scenario::builder("step-by-step")
 ///     .duration(secs(40))
@@ -33,41 +33,39 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 ///     .client(client("shop").does(produce("orders").rate(5)))
 ///     .build()?;
 /// let mut sim = scenario.start(1)?;
-/// sim.run_until("acked(shop) > 10")?;
-/// sim.kill("leader(orders-0)");
-/// sim.run_until("leader(orders-0) is up and leader-epoch(orders-0) > 0")?;
-/// let run = sim.finish();
-/// assert_eq!(run.verdict, Verdict::Pass);
-/// assert_eq!(run.impact.outages[0].operation, "produce(shop)");
+/// sim.run_until(acked("shop").above(10))?;
+/// let dead = sim.kill(leader("orders", 0))?;
+/// sim.run_until(leader("orders", 0).is_not(dead))?;
+/// assert_eq!(sim.finish().impact.outages[0].operation, "produce(shop)");
 /// # Ok(())
 /// # }
 /// ```
+///
+/// # Errors
+/// A violation, a timeout or an invalid argument ends the run. The call returns it, and so does
+/// every later call.
+///
+/// # Panics
+/// Dropping a `Sim` is like [`Self::finish`]: it evaluates the rest of the scenario, and panics
+/// unless the run passes. To test for a failure, end with [`Self::expect_violation`].
+#[must_use]
 pub struct Sim {
-    run: InteractiveRun,
-    scenario: Scenario,
-    cluster: Cluster,
-    seed: u64,
+    /// Its scenario includes the steps that the test has performed, so that it can be replayed.
+    case: TestCase,
+    state: SimState,
     timeout: Duration,
 }
 
-/// A condition did not become true in time. The message includes the state of the cluster.
-#[derive(Clone, PartialEq, Eq)]
-pub struct TimedOut {
-    /// The description of the condition in the error message.
-    condition: String,
-    waited: Duration,
-    has_scenario_ended: bool,
-    cluster_state: String,
+enum SimState {
+    Running(Box<InteractiveRun>),
+    Failed(ScenarioFailure),
+    /// The result has been taken.
+    Concluded,
 }
 
 impl Sim {
-    pub(crate) fn new(
-        run: InteractiveRun,
-        scenario: Scenario,
-        cluster: Cluster,
-        seed: u64,
-    ) -> Self {
-        Self { run, scenario, cluster, seed, timeout: DEFAULT_TIMEOUT }
+    pub(crate) fn new(case: TestCase) -> Self {
+        Self { state: SimState::Running(Box::new(case.start())), case, timeout: DEFAULT_TIMEOUT }
     }
 
     /// Sets how long to wait for a condition, in simulated time. The default is 60 s.
@@ -76,98 +74,199 @@ impl Sim {
     }
 
     /// Calls `read` with the current cluster state and returns its result.
+    ///
+    /// # Panics
+    /// If the run has failed.
+    #[track_caller]
     pub fn inspect<R>(&self, read: impl FnOnce(&ClusterState<'_>) -> R) -> R {
-        read(&ClusterState(&self.run.view()))
+        match &self.state {
+            SimState::Running(run) => read(&ClusterState(&run.view())),
+            SimState::Failed(failure) => panic!("{failure}"),
+            SimState::Concluded => unreachable!("concluding consumes the `Sim`"),
+        }
     }
 
     /// The simulated time since the start of the run.
+    ///
+    /// # Panics
+    /// If the run has failed.
+    #[track_caller]
     pub fn now(&self) -> Duration {
-        Duration::from_micros(self.run.now().as_micros())
+        self.inspect(|state| state.now())
     }
 
     /// Advances the simulation until `is_true` returns `true`. The closure is called after every
     /// event.
-    ///
-    /// # Errors
-    /// The condition did not become true in time, or the scenario ended first.
+    #[track_caller]
     pub fn step_until(
         &mut self,
         mut is_true: impl FnMut(&ClusterState<'_>) -> bool,
-    ) -> Result<(), TimedOut> {
-        self.advance_until("the condition", &mut |view| is_true(&ClusterState(view)))
+    ) -> Result<(), ScenarioFailure> {
+        self.wait_for("the condition", &mut |view| is_true(&ClusterState(view)))
     }
 
-    /// Advances the simulation until a condition is true. The condition is written as in a scenario
-    /// file, for example `leader(orders-0) is kafka-2 and zk.quorum`.
-    ///
-    /// # Errors
-    /// The errors of [`Self::step_until`].
-    ///
-    /// # Panics
-    /// If the condition is invalid or refers to something unknown.
+    /// Advances the simulation until a condition is true, such as `acked("shop").above(10)` or
+    /// `"leader(orders-0) is kafka-2 and zk.quorum"`.
     #[track_caller]
-    pub fn run_until(&mut self, condition: &str) -> Result<(), TimedOut> {
-        let scenario = self.scenario.with_condition(condition.into(), &self.cluster);
-        let scenario = scenario.unwrap_or_else(|error| panic!("{}", ScenarioError::from(error)));
-        let expectations = plan::make_plan(&scenario, &self.cluster, self.seed).expectations;
-        let wanted = &expectations.finally[0].condition;
-        self.advance_until(&format!("`{condition}`"), &mut |view| wanted.is_true(view))
+    pub fn run_until(&mut self, condition: impl Into<ConditionArg>) -> Result<(), ScenarioFailure> {
+        self.running()?;
+        let condition: ConditionArg = condition.into();
+        let text = format!("`{condition}`");
+        let scenario = match self.case.scenario.with_condition(condition, &self.case.cluster) {
+            Ok(scenario) => scenario,
+            Err(errors) => return Err(self.fail(ScenarioError::from(errors).at_caller().into())),
+        };
+        let expected = plan::make_plan(&scenario, &self.case.cluster, self.case.seed).expectations;
+        self.wait_for(&text, &mut |view| expected.finally[0].condition.is_true(view))
     }
 
-    /// Advances the simulation by `span`, but not beyond the end of the scenario.
-    pub fn run_for(&mut self, span: Duration) {
-        self.run.run_until(self.after(span), &mut |_| false);
+    /// Advances the simulation by `span`, which must not exceed the rest of the scenario.
+    #[track_caller]
+    pub fn run_for(&mut self, span: Duration) -> Result<(), ScenarioFailure> {
+        let run = self.running()?;
+        let until = after(run.now(), span);
+        run.run_until_or_violation(until, &mut |_| false);
+        if self.without_violation()?.now() < until {
+            return Err(self.time_out(&format!("the scenario ended before {span:?} had passed")));
+        }
+        Ok(())
     }
 
     /// Executes this step immediately, ignoring its scheduled time, and returns the affected nodes.
     /// [`crate::build`] has a function for every action.
-    ///
-    /// # Errors
-    /// The step is invalid.
-    pub fn perform<Kind>(&mut self, step: Step<Kind>) -> Result<Vec<String>, ScenarioError> {
-        let scenario = Builder::from(self.scenario.clone()).step(step.immediately());
-        let scenario = Scenario::try_from(scenario)?;
-        check_can_be_added(scenario.steps.last().expect("the step was just added"))?;
-        let problems = scenario.check(&self.cluster);
-        if !problems.is_empty() {
-            return Err(problems.into());
+    #[track_caller]
+    pub fn perform<Kind>(&mut self, step: Step<Kind>) -> Result<Vec<String>, ScenarioFailure> {
+        self.running()?;
+        let builder = Builder::from(self.case.scenario.clone()).with_call_sites();
+        match self.check(builder.step(step.immediately().at(self.now()))) {
+            Ok(scenario) => self.case.scenario = scenario,
+            Err(error) => return Err(self.fail(error.at_caller().into())),
         }
-        let mut plan = plan::make_plan(&scenario, &self.cluster, self.seed);
-        self.scenario = scenario;
-        let step = plan.steps.pop().expect("the step that was added comes last");
-        Ok(self.run.run_step(step))
+        // The command would run the file without this step.
+        self.case.shell_command = None;
+        let step = self.case.plan().steps.pop().expect("the step that was added comes last");
+        let nodes = self.running()?.run_step(step);
+        self.without_violation()?;
+        Ok(nodes)
     }
 
     /// Runs the rest of the scenario and returns the evaluated run.
-    pub fn finish(self) -> Run {
-        let mut run = self.run.finish();
-        add_cluster_errors(&mut run, &self.cluster);
+    ///
+    /// # Panics
+    /// If the run does not pass.
+    #[track_caller]
+    pub fn finish(mut self) -> Run {
+        self.case.caller = Location::caller();
+        or_panic(self.conclude())
+    }
+
+    /// Like [`Self::finish`], for a test that expects the first violation to be one of this
+    /// invariant. The name of an unmet expectation is `expect`, `outage` or `data-loss`.
+    ///
+    /// # Panics
+    /// If the run passes, or fails in another way.
+    #[track_caller]
+    pub fn expect_violation(mut self, invariant: &str) {
+        let Err(failure) = self.conclude() else { panic!("`{invariant}` was not violated") };
+        let first = failure.run().and_then(|run| run.violations.first());
+        let is_expected = first.is_some_and(|violation| violation.invariant == invariant);
+        assert!(is_expected, "expected a violation of `{invariant}`, but got:\n{failure}");
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        matches!(self.state, SimState::Failed(_))
+    }
+
+    /// Takes the result of the run. Afterwards, the `Sim` can only be dropped.
+    pub(crate) fn conclude(&mut self) -> Result<Run, ScenarioFailure> {
+        let mut run = match std::mem::replace(&mut self.state, SimState::Concluded) {
+            SimState::Running(run) if run.has_violation() => run.abort(),
+            SimState::Running(run) => run.finish(),
+            SimState::Failed(failure) => return Err(failure),
+            SimState::Concluded => unreachable!("a run is concluded once"),
+        };
+        add_cluster_errors(&mut run, &self.case.cluster);
         // The test may have added steps since the plan was made.
-        run.not_simulated = self.scenario.not_simulated(&self.cluster);
-        run
+        run.not_simulated = self.case.scenario.not_simulated(&self.case.cluster);
+        if run.verdict == Verdict::Pass {
+            Ok(run)
+        } else {
+            Err(ScenarioFailure::of_run(&self.case, run))
+        }
     }
 
-    fn after(&self, span: Duration) -> Instant {
-        let micros = u64::try_from(span.as_micros()).unwrap_or(u64::MAX);
-        Instant::from_micros(self.run.now().as_micros().saturating_add(micros))
+    #[track_caller]
+    fn running(&mut self) -> Result<&mut InteractiveRun, ScenarioFailure> {
+        self.case.caller = Location::caller();
+        match &mut self.state {
+            SimState::Running(run) => Ok(run),
+            SimState::Failed(failure) => Err(failure.clone()),
+            SimState::Concluded => unreachable!("concluding consumes the `Sim`"),
+        }
     }
 
-    fn advance_until(
-        &mut self,
-        what: &str,
-        is_true: &mut dyn FnMut(&ClusterView<'_>) -> bool,
-    ) -> Result<(), TimedOut> {
-        let started_at = self.now();
-        if self.run.run_until(self.after(self.timeout), is_true) {
+    #[track_caller]
+    fn without_violation(&mut self) -> Result<&mut InteractiveRun, ScenarioFailure> {
+        if self.running()?.has_violation() {
+            self.state = SimState::Failed(self.conclude().expect_err("the run has a violation"));
+        }
+        self.running()
+    }
+
+    fn fail(&mut self, failure: ScenarioFailure) -> ScenarioFailure {
+        self.state = SimState::Failed(failure.clone());
+        failure
+    }
+
+    fn time_out(&mut self, what: &str) -> ScenarioFailure {
+        let TestCase { scenario, seed, .. } = &self.case;
+        let state = self.inspect(|state| state.to_string());
+        let footer = footer(&self.case);
+        let text = format!("FAIL  {}  seed {seed}\n{what}\n{state}\n{footer}", scenario.name);
+        self.fail(ScenarioFailure::new(FailureKind::TimedOut, text))
+    }
+
+    #[track_caller]
+    fn wait_for(&mut self, what: &str, is_true: StopCondition<'_>) -> Result<(), ScenarioFailure> {
+        let timeout = self.timeout;
+        let run = self.running()?;
+        let until = after(run.now(), timeout);
+        let holds = run.run_until_or_violation(until, is_true);
+        let now = self.without_violation()?.now();
+        if holds {
             return Ok(());
         }
-        Err(TimedOut {
-            condition: what.to_owned(),
-            waited: self.now() - started_at,
-            has_scenario_ended: self.run.now() >= self.run.end_time(),
-            cluster_state: self.inspect(|state| state.to_string()),
-        })
+        let limit = if now < until {
+            "before the scenario ended".to_owned()
+        } else {
+            format!("within {timeout:?}")
+        };
+        Err(self.time_out(&format!("{what} did not become true {limit}")))
     }
+
+    /// Checks the scenario after a step has been added.
+    fn check(&self, builder: Builder) -> Result<Scenario, ScenarioError> {
+        let scenario = Scenario::try_from(builder)?;
+        check_can_be_added(scenario.steps.last().expect("the step was just added"))?;
+        let problems = scenario.check(&self.case.cluster);
+        if problems.is_empty() { Ok(scenario) } else { Err(problems.into()) }
+    }
+}
+
+impl Drop for Sim {
+    fn drop(&mut self) {
+        match self.state {
+            SimState::Concluded => {}
+            // The test's own assertion has failed, and its message does not name the seed.
+            _ if std::thread::panicking() => eprintln!("Replay: {}", self.case.test_command()),
+            _ => drop(or_panic(self.conclude())),
+        }
+    }
+}
+
+fn after(now: Instant, span: Duration) -> Instant {
+    let micros = u64::try_from(span.as_micros()).unwrap_or(u64::MAX);
+    Instant::from_micros(now.as_micros().saturating_add(micros))
 }
 
 /// Rejects steps that must be planned before the run starts.
@@ -185,22 +284,22 @@ fn check_can_be_added(step: &StepEntry) -> Result<(), ScenarioError> {
 
 macro_rules! actions {
     ($($(#[$description:meta])* $name:ident($($side:ident),+);)*) => {
+        /// Shorthands for [`Self::perform`].
         impl Sim {
             $($(#[$description])*
-            ///
-            /// # Panics
-            /// If the selector is invalid or refers to something unknown.
             #[track_caller]
-            pub fn $name(&mut self, $($side: &str),+) -> Vec<String> {
-                self.perform(build::$name($($side),+)).unwrap_or_else(|error| panic!("{error}"))
+            pub fn $name(
+                &mut self,
+                $($side: impl Into<Nodes>),+
+            ) -> Result<Vec<String>, ScenarioFailure> {
+                self.perform(build::$name($($side),+))
             })*
         }
     };
 }
 
 actions! {
-    /// Kills these nodes (SIGKILL). `nodes` is a list of names or selectors, such as
-    /// `leader(orders-0)` or `any 2 of zk-*`.
+    /// Kills these nodes (SIGKILL).
     kill(nodes);
     /// Shuts down these nodes gracefully (SIGTERM).
     stop(nodes);
@@ -221,37 +320,3 @@ actions! {
     /// Heals the network partition between two sets of nodes.
     heal(from, to);
 }
-
-impl TimedOut {
-    /// How long the test waited, in simulated time.
-    pub fn waited(&self) -> Duration {
-        self.waited
-    }
-
-    /// Whether the scenario has reached its end, so that a longer timeout would not help.
-    pub fn has_scenario_ended(&self) -> bool {
-        self.has_scenario_ended
-    }
-
-    /// The [`ClusterState`] when the wait ended, as text.
-    pub fn cluster_state(&self) -> &str {
-        &self.cluster_state
-    }
-}
-
-impl fmt::Display for TimedOut {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { condition, waited, has_scenario_ended, cluster_state } = self;
-        let waited = waited.as_secs_f64();
-        let over = if *has_scenario_ended { ", and the scenario has ended" } else { "" };
-        write!(f, "{condition} did not become true within {waited:.3} s{over}\n{cluster_state}")
-    }
-}
-
-impl fmt::Debug for TimedOut {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "\n{self}")
-    }
-}
-
-impl std::error::Error for TimedOut {}

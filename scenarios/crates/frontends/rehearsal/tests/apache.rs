@@ -15,7 +15,7 @@ expect   = { finally = ["kafka-1 is up"] }
 
 #[test]
 fn a_broker_that_exits_fails_the_run_and_its_error_is_reported() -> Result<(), ScenarioError> {
-    let runs = Scenario::parse(DISK_FAILS)?.on_apache(ApacheOptions::default())?.run()?;
+    let runs = Scenario::parse(DISK_FAILS)?.on_apache(ApacheOptions::default())?.run_unchecked()?;
     let run = &runs[0];
     assert!(run.apache.is_some());
     assert_eq!(run.verdict, Verdict::Fail);
@@ -32,7 +32,7 @@ fn jars_that_would_patch_nothing_are_rejected() -> Result<(), ScenarioError> {
         let directory = tempfile::tempdir().expect("a temporary directory");
         std::fs::write(directory.path().join("fix.jar"), contents).expect("it is writable");
         let options = ApacheOptions { jars: Some(directory.path().into()), ..Default::default() };
-        let result = Scenario::parse(DISK_FAILS)?.on_apache(options)?.run();
+        let result = Scenario::parse(DISK_FAILS)?.on_apache(options)?.run_unchecked();
         let error = result.expect_err("the jars are rejected").to_string();
         assert!(error.contains(expected), "{error}");
     }
@@ -45,7 +45,7 @@ fn a_formatted_disk_survives_an_early_power_loss() -> Result<(), ScenarioError> 
         r#""7s", do = "fail-disk", nodes = "kafka-1", operations = "writes""#,
         r#""1s", do = "power-loss", nodes = "controller-1", for = "1s""#,
     );
-    let runs = Scenario::parse(&source)?.on_apache(ApacheOptions::default())?.run()?;
+    let runs = Scenario::parse(&source)?.on_apache(ApacheOptions::default())?.run_unchecked()?;
     assert_eq!(runs[0].verdict, Verdict::Pass, "{:?}", runs[0].remarks);
     Ok(())
 }
@@ -60,9 +60,9 @@ cluster  = { controllers = 1, brokers = 1, topics = [{ name = "orders" }] }
 id      = "p1"
 produce = { topic = "orders", bytes = 1000, config = { "max.request.size" = 200 } }
 "#;
-    let modelled = Scenario::parse(source)?.run()?;
+    let modelled = Scenario::parse(source)?.run_unchecked()?;
     assert!(modelled[0].not_simulated[0].to_string().contains("max.request.size"));
-    let real = Scenario::parse(source)?.on_apache(ApacheOptions::default())?.run()?;
+    let real = Scenario::parse(source)?.on_apache(ApacheOptions::default())?.run_unchecked()?;
     assert_eq!(real[0].verdict, Verdict::Fail);
     assert_eq!(real[0].not_simulated, []);
     Ok(())

@@ -71,7 +71,7 @@ const PRODUCER_ALIASES: [(&str, &str); 5] = [
 
 impl PropertyNames {
     /// The properties that have a key in the scenario language, each with that key.
-    fn keys(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+    pub fn keys(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         let simulated = self.simulated.iter().map(|property| (property.name, property.key));
         simulated.chain(self.of_workload.iter().copied())
     }

@@ -485,6 +485,11 @@ impl ProducerWorkload {
     pub fn with_properties(topic: &str, lines: &ClientProperties) -> Result<Self, Vec<Diagnostic>> {
         read_properties(PRODUCER, topic, lines, read_produce)
     }
+
+    /// The Java client's names of the properties that the model simulates.
+    pub fn property_names() -> impl Iterator<Item = &'static str> {
+        PRODUCER.keys().map(|(name, _)| name)
+    }
 }
 
 impl ConsumerWorkload {
@@ -494,6 +499,11 @@ impl ConsumerWorkload {
     /// A setting is not simulated, or its value is invalid.
     pub fn with_properties(topic: &str, lines: &ClientProperties) -> Result<Self, Vec<Diagnostic>> {
         read_properties(CONSUMER, topic, lines, read_consume)
+    }
+
+    /// The Java client's names of the properties that the model simulates.
+    pub fn property_names() -> impl Iterator<Item = &'static str> {
+        CONSUMER.keys().map(|(name, _)| name)
     }
 }
 

@@ -34,7 +34,7 @@ pub struct Scenario {
     pub hosts: SortedMap<String, Vec<Located<String>>>,
     /// The clients as declared. [`Self::with_members`] expands consumer groups into their members.
     pub clients: Vec<ClientEntry>,
-    /// The names of the guest programs that a test adds (`rehearsal::Scenario::guest`). Each guest
+    /// The names of the guest programs that a test adds with `Builder::guest_server`. Each guest
     /// runs as a node with the same name.
     pub guests: Vec<Located<String>>,
     /// The `[application]` table, with the source location of its name.
@@ -54,6 +54,9 @@ impl Scenario {
     /// this scenario's versions and settings applied. Returns `None` if the scenario names cluster
     /// files but `imported` is `None`.
     pub fn build_cluster(&self, imported: Option<Cluster>) -> Option<Cluster> {
+        if imported.is_none() && self.has_only_guests() {
+            return Some(Cluster::default());
+        }
         let mut cluster = self.cluster_section.build_cluster(imported)?;
         for nodes in self.hosts.values() {
             cluster_section::share_zone(&mut cluster, nodes.iter().map(|node| node.as_str()));
@@ -68,6 +71,13 @@ impl Scenario {
             });
         }
         Some(cluster)
+    }
+
+    /// Whether the scenario consists of guest programs, and has no `[cluster]`.
+    pub fn has_only_guests(&self) -> bool {
+        !self.guests.is_empty()
+            && self.clients.is_empty()
+            && self.cluster_section == ClusterSection::default()
     }
 
     /// The same cluster and clients, without the timeline, the expectations and `[chaos]`.

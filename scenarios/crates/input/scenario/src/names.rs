@@ -706,8 +706,9 @@ impl NameChecker<'_> {
             | ReferenceKind::ClientWithWorkload(_)
             | ReferenceKind::ClientWithSetting(_)
             | ReferenceKind::ClientWithSession => self.check_client(reference),
-            // An application's consumer groups are only known at run time.
-            ReferenceKind::Group if self.scenario.application.is_some() => {}
+            // The consumer groups of an application or a guest are only known at run time.
+            ReferenceKind::Group
+                if self.scenario.application.is_some() || !self.scenario.guests.is_empty() => {}
             ReferenceKind::Group => self.check_group(reference),
             _ => return false,
         }

@@ -129,6 +129,9 @@ pub fn read_cluster(source: &str, file: &str) -> Result<Scenario, Vec<Diagnostic
 }
 
 fn read_cluster_section(fields: &mut TableReader<'_>) -> Option<ClusterSection> {
+    if !fields.has("cluster") && !fields.has("clients") && fields.has("guests") {
+        return Some(ClusterSection::default());
+    }
     fields.require("cluster", "add a cluster, such as `cluster = { zookeeper = 3 }`");
     let description = "The cluster: either defined here, or imported from your configuration files";
     fields.table("cluster", description, cluster_section::read)

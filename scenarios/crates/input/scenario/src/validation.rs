@@ -54,7 +54,11 @@ fn check_tables(scenario: &Scenario, cx: &FileContext) {
     }
 
     let section = &scenario.cluster_section;
-    TableReader::check_value(cx, &NOWHERE, None, |fields| cluster_section::check(section, fields));
+    if !scenario.has_only_guests() {
+        TableReader::check_value(cx, &NOWHERE, None, |fields| {
+            cluster_section::check(section, fields)
+        });
+    }
     for topic in &section.topics {
         let subject = Some(("topic", topic.name.as_str()));
         TableReader::check_value(cx, &topic.span, subject, |fields| topic::check(topic, fields));

@@ -585,6 +585,7 @@ impl<'a> FaultGenerator<'a> {
         // node back.
         let others: Vec<&String> = remaining(servers, lost)
             .chain(remaining(brokers, lost))
+            .chain(&self.names.guests)
             .filter(|name| *name != node)
             .collect();
         let other = rng.choose(&others).map_or(node, |other| other.as_str());

@@ -21,6 +21,7 @@ mod budget;
 mod client_options;
 mod faults;
 mod focused;
+mod guests;
 mod known_rates;
 mod operations;
 mod property;
@@ -103,7 +104,9 @@ impl ChaosSource {
         let property = RunRequirements::of(base, cluster);
         let section = base.chaos.clone().unwrap_or_default();
         let names = ScenarioNames::new(base, cluster);
-        if let Some(budget) = FaultBudget::new(base, &section, &property, &names, cluster)? {
+        if !base.guests.is_empty() {
+            scope.faults = "any guests, and one node of the cluster at a time".to_owned();
+        } else if let Some(budget) = FaultBudget::new(base, &section, &property, &names, cluster)? {
             scope.faults = budget.to_string();
         } else if base.chaos.is_some() {
             scope.faults = "any combination that [chaos] allows, and permanent losses".to_owned();
@@ -208,6 +211,9 @@ fn generate(
     }
 
     let property = RunRequirements::of(base, cluster);
+    if !base.guests.is_empty() {
+        return guests::generate(base, section, &property, cluster, seed);
+    }
     let budget = FaultBudget::new(base, &section, &property, &written_names, cluster)?;
     if let Some(budget) = &budget {
         section.faults.clone_from(&budget.faults);

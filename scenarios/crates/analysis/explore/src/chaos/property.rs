@@ -94,7 +94,8 @@ impl RunRequirements {
         lost: &[String],
     ) -> Builder {
         let mut expect = self.expect.clone();
-        expect.lists_outages = true;
+        // Without clients, this would claim `outage = []`, which cannot be evaluated for guests.
+        expect.lists_outages |= scenario.guests.is_empty() || !scenario.clients.is_empty();
         // A window that lasts to the end of the scenario also lasts to the end of a longer run.
         for (_, window) in expect.always.iter_mut().chain(&mut expect.never) {
             if window.to == TimePoint::after_start(self.duration) {

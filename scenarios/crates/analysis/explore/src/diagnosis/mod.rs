@@ -22,6 +22,7 @@ use cluster::Cluster;
 use report::diagnosis::{Diagnosis, Subject};
 use report::run::{Run, Violation};
 use report::run_data;
+
 use runner::{Engine, RunObserver};
 use scenario::plan::Plan;
 
@@ -85,6 +86,12 @@ pub fn diagnose(
         }
 
         let mut diagnosis = explain(subject, &mut reruns);
+        if subject.violation(run).is_some_and(Violation::is_guest_failure) {
+            // The cluster's events need not concern this bug, and a setting would only hide it.
+            diagnosis.events.clear();
+            diagnoses.push(diagnosis);
+            continue;
+        }
         let is_main = diagnoses.is_empty();
         for (experiment, candidate) in experiments::find(&diagnosis, is_main, &mut reruns) {
             diagnosis.experiments.push(experiment);

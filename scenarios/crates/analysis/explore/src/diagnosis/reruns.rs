@@ -124,7 +124,7 @@ impl<'a> Reruns<'a> {
         let (budget, threads) = if !run.is_reproducible() {
             // A re-run would differ even without a change, so it could prove nothing.
             (0, 1)
-        } else if run.application.is_some() || !engine.is_model() {
+        } else if run.application.is_some() || matches!(engine, Engine::External(_)) {
             (SLOW_RERUNS, 1)
         } else {
             // Large runs are re-run one at a time, to limit the memory.
@@ -197,7 +197,8 @@ fn execute(
     let (mut plan, mut cluster) = (plan.clone(), cluster.clone());
     plan.left_out.extend(variant.left_out.iter().cloned());
     plan.seed = plan.seed.wrapping_add(variant.seed_offset);
-    if plan.steps.iter().all(|step| plan.left_out.contains(&step.id)) {
+    // Guests need their whole `duration`.
+    if plan.guests.is_empty() && plan.steps.iter().all(|step| plan.left_out.contains(&step.id)) {
         // No step is left that could end the run early.
         plan.duration = plan.duration.min(machine::Duration::from_micros(end_micros));
     }
@@ -205,7 +206,7 @@ fn execute(
         candidate.apply(&mut plan, &mut cluster);
     }
 
-    let mut run = engine.run(&plan, &cluster, &mut RunObserver::default());
+    let mut run = engine.rerun(&plan, &cluster);
     // The timeline is most of a run's memory, and only that of the original run is shown.
     std::mem::take(run_data::timeline_mut(&mut run));
     run

@@ -21,8 +21,8 @@ use machine::Duration;
 
 use report::known::ViolationKind;
 use report::run::{Run, Violation};
+use runner::Engine;
 use runner::invariant_list::{EXPECT, RECOVERY};
-use runner::{Engine, RunObserver};
 use scenario::action::ActionKind;
 use scenario::expect::{Expectations, ExpectedOutage};
 use scenario::selector::{Role, Selector};
@@ -129,8 +129,7 @@ pub fn shrink_on(
             .with_help("try `clock = \"simulated\"`"));
     }
 
-    let first =
-        engine.run(&plan::make_plan(original, cluster, seed), cluster, &mut RunObserver::default());
+    let first = engine.rerun(&plan::make_plan(original, cluster, seed), cluster);
     let Some(violation) = preserve.violation(&first).cloned() else {
         let message =
             format!("the run with seed {seed} does not fail, so there is nothing to shrink");
@@ -167,7 +166,10 @@ pub fn shrink_on(
     }
 
     let steps_before = shrinker.best.steps.len();
-    if shrinker.violation.is_expectation() && original.expect.recovery_phase.is_some() {
+    let is_random = original.expect.recovery_phase.is_some();
+    if !original.guests.is_empty() || preserve == Preserve::UnmetExpectation && !is_random {
+        shrinker.reduce_timeline();
+    } else if shrinker.violation.is_expectation() && is_random {
         shrinker.reduce_faults();
     } else {
         shrinker.remove_recovery();
@@ -229,24 +231,48 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Removes and shortens faults. Repairs stay for as long as they have something to repair.
-    fn reduce_faults(&mut self) {
+    /// Changes nothing but the faults. A test's own assertions may rely on anything else, such as
+    /// the cluster, the repairs and the time that is left after them.
+    fn reduce_timeline(&mut self) {
+        // Each removal shifts the timing of guests, so a fault that was needed may no longer be.
+        loop {
+            let before = self.best.steps.len();
+            self.remove_faults();
+            self.remove_idle_steps();
+            if self.best.steps.len() == before {
+                break;
+            }
+        }
+        self.simplify_steps(false);
+        self.remove_faults();
+    }
+
+    fn remove_faults(&mut self) {
         for index in (0..self.best.steps.len()).rev() {
             if !self.best.steps[index].action.kind.is_repair() {
                 self.try_without_step(index);
             }
         }
+    }
+
+    fn remove_idle_steps(&mut self) {
+        for index in (0..self.best.steps.len()).rev() {
+            if !self.effective_steps.contains(&self.best.steps[index].id) {
+                self.try_without_step(index);
+            }
+        }
+    }
+
+    /// Removes and shortens faults. Repairs stay for as long as they have something to repair.
+    fn reduce_faults(&mut self) {
+        self.remove_faults();
         self.simplify_steps(false);
 
         // With an operation, only the recovery phase ends the run before a generous time limit.
         if self.best.steps.iter().all(|step| !matches!(step.when, StepTime::Condition { .. })) {
             self.remove_recovery();
         }
-        for index in (0..self.best.steps.len()).rev() {
-            if !self.effective_steps.contains(&self.best.steps[index].id) {
-                self.try_without_step(index);
-            }
-        }
+        self.remove_idle_steps();
 
         self.name_victims_by_role();
         // A condition could fail merely because it is evaluated at another time.
@@ -256,7 +282,9 @@ impl Shrinker<'_> {
 
         self.try_edit(|scenario| {
             if scenario.expect.outages.iter().all(ExpectedOutage::allows_anything) {
-                scenario.expect.lists_outages = scenario.expect.outages.is_empty();
+                // `outage = []` cannot be evaluated for guests.
+                scenario.expect.lists_outages =
+                    scenario.expect.outages.is_empty() && scenario.guests.is_empty();
                 scenario.expect.outages.clear();
             }
         });
@@ -376,7 +404,7 @@ impl Shrinker<'_> {
         let progress = ShrinkProgress { runs: self.runs, steps: self.best.steps.len() };
         self.is_interrupted = (self.on_progress)(progress).is_break();
         let plan = plan::make_plan(candidate, &cluster, self.seed);
-        Some(self.engine.run(&plan, &cluster, &mut RunObserver::default()))
+        Some(self.engine.rerun(&plan, &cluster))
     }
 
     /// Tries to remove chunks of steps, halving the chunk size down to single steps.
@@ -465,7 +493,9 @@ impl Shrinker<'_> {
 
             let Some(at) = fixed_time_ms(&self.best.steps[index]) else { continue };
             for unit in ROUNDING_UNITS_MS.into_iter().take_while(|unit| at % unit != 0) {
-                let round = Window::from(Duration::from_millis((at + unit / 2) / unit * unit));
+                // Guests may rely on the time by which all faults have ended.
+                let up = if self.best.guests.is_empty() { unit / 2 } else { 0 };
+                let round = Window::from(Duration::from_millis((at + up) / unit * unit));
                 if self.try_edit(|scenario| scenario.steps[index].when = StepTime::At(round.into()))
                 {
                     break;

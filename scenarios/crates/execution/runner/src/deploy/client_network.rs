@@ -1,5 +1,6 @@
 //! How clients reach the cluster: its networks, published ports and client addresses.
 
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use cluster::{Broker, Cluster, DOCKER_HOST, PublishedPort};
@@ -67,8 +68,18 @@ impl ClientNetwork {
 
     /// Adds a host that is connected to all networks and exposes the published container ports.
     pub fn add_client_host(&self, world: &mut World<Node>, name: &str) -> HostId {
-        let networks = self.networks.iter().map(|name| (name.clone(), Vec::new())).collect();
-        let host = world.add_host(HostSpec { name: name.to_owned(), networks });
+        self.add_host(world, HostSpec { name: name.to_owned(), networks: Vec::new() })
+    }
+
+    /// Adds a client host that other guests can reach by its name and its address.
+    pub fn add_guest_host(&self, world: &mut World<Node>, name: &str, ip: Ipv4Addr) -> HostId {
+        let networks = vec![("guests".to_owned(), vec![name.to_owned(), ip.to_string()])];
+        self.add_host(world, HostSpec { name: name.to_owned(), networks })
+    }
+
+    fn add_host(&self, world: &mut World<Node>, mut spec: HostSpec) -> HostId {
+        spec.networks.extend(self.networks.iter().map(|name| (name.clone(), Vec::new())));
+        let host = world.add_host(spec);
         for (port, to) in &self.published_ports {
             if port.is_loopback {
                 world.forward_to_loopback(host, port.host_port, *to)

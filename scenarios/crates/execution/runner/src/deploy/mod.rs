@@ -17,6 +17,7 @@ mod process_factory;
 pub(crate) mod setup;
 
 use std::cell::RefCell;
+use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -37,6 +38,7 @@ use scenario::admin::{AdminAction, AdminToolCommand};
 use scenario::client::ClientWorkload;
 use scenario::kafka_variant::KafkaVariant;
 use scenario::plan::{self, Plan};
+use world::guests::{GuestNode, GuestPrograms};
 use world::{Fault, Hardware, HostId, HostSpec, NodeId, World};
 use zookeeper::client::ConnectString;
 use zookeeper::config::QuorumPeerConfig;
@@ -51,7 +53,7 @@ use ensemble_choice::{EnsembleChoice, ObservedCluster};
 use ensemble_index::{EnsembleIndex, ListedServer};
 use generated_ids::GeneratedIds;
 use kraft_nodes::{KRaftNodes, SharedFormat};
-pub use node::{GuestHandler, Node, NodeView};
+pub use node::{Node, NodeView};
 use node_changes::{NodeChanges, ServerConfig, StartConfig};
 pub use notices::Notices;
 use process_factory::ProcessFactory;
@@ -848,13 +850,26 @@ impl Deployment {
 
     // -- nodes
 
-    /// Adds a test's guest program.
-    pub fn add_guest(&mut self, name: &str, handler: GuestHandler) -> NodeId {
-        let host = self.network.add_client_host(&mut self.world, name);
-        let node = self.add_node(name, host, move |_| Node::Guest(handler.clone()));
-        self.guests.push(node);
+    /// Adds the plan's guests for which there is a program.
+    pub(crate) fn add_guests(
+        &mut self,
+        plan: &Plan,
+        programs: &Arc<dyn GuestPrograms>,
+    ) -> Vec<GuestNode> {
+        const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 200, 0, 1);
+        let mut added = Vec::new();
+        for name in plan.guests.iter().filter(|name| programs.contains(name)) {
+            let ip = Ipv4Addr::from_bits(FIRST_ADDRESS.to_bits() + added.len() as u32);
+            let host = self.network.add_guest_host(&mut self.world, name, ip);
+            let programs = programs.clone();
+            let node = self
+                .add_node(name, host, move |start| Node::Guest(programs.new_process(&start.node)));
+            self.world.allow_half_close(node);
+            self.guests.push(node);
+            added.push(GuestNode { name: name.clone(), node, ip });
+        }
         self.history.has_guests = true;
-        node
+        added
     }
 
     fn add_node(

@@ -11,6 +11,7 @@ use kafka_proxy::Proxy;
 use machine::{Context, Input, Instant, Machine, Scrape};
 use serde::Serialize;
 use world::ProcessStart;
+use world::guests::GuestProcess;
 use zookeeper::event::QuorumPeerEvent;
 use zookeeper::quorum_peer::{QuorumPeer, QuorumPeerView};
 use zookeeper::workload::{WorkloadClient, WorkloadClientView};
@@ -20,9 +21,6 @@ use crate::deploy::external::{ExternalProcess, ExternalRun, Program};
 
 /// The exit code and reason of a real process, once it has exited.
 pub type RealExit = Rc<RefCell<Option<(i32, String)>>>;
-
-/// Handles the inputs of a guest's node.
-pub type GuestHandler = Rc<dyn Fn(Input, &mut Context<'_, NodeEvent>)>;
 
 /// A node of any kind.
 pub enum Node {
@@ -42,7 +40,7 @@ pub enum Node {
     /// requests.
     Proxied(Box<Proxy<Node>>),
     /// Test code that runs as a node in the simulation.
-    Guest(GuestHandler),
+    Guest(Box<dyn GuestProcess>),
     /// A container that exits before it starts a server, with the reason.
     FailsToStart(String),
     /// A placeholder for a real Kafka process. It does nothing except exit when that process does.
@@ -137,7 +135,9 @@ impl Machine for Node {
             Self::KafkaClient(client) => {
                 cx.with_component("kafka", NodeEvent::KafkaClient, |cx| client.handle(input, cx));
             }
-            Self::Guest(handler) => handler(input, cx),
+            Self::Guest(process) => {
+                cx.with_component("guest", NodeEvent::Guest, |cx| process.handle(input, cx));
+            }
             Self::ZooKeeperShell(shell) => {
                 cx.with_component("shell", NodeEvent::Broker, |cx| shell.handle(input, cx))
             }
@@ -166,7 +166,7 @@ impl Machine for Node {
             Self::ZooKeeperClient(client) => client.wake_at(),
             Self::Broker(broker) => broker.wake_at(),
             Self::KafkaClient(client) => client.wake_at(),
-            Self::Guest(_) => None,
+            Self::Guest(process) => process.wake_at(),
             Self::External(process) => process.wake_at(),
             Self::ZooKeeperShell(shell) => shell.wake_at(),
             Self::Application(bridge) => bridge.wake_at(),

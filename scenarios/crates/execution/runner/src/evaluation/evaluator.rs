@@ -7,7 +7,9 @@ use history::{History, NodeEvent};
 use invariants::{
     ALL_INVARIANTS, InvariantFailure, InvariantSet, KnownCauses, REAL_RUN_INVARIANTS,
 };
-use machine::{Duration, Instant, SortedMap, SortedSet};
+use locales::Message;
+use machine::{Duration, Instant, SortedMap};
+use report::failure_id::FailureReason;
 use report::run::{
     AllowedLoss, AllowedMetadataLoss, ExemptPeriod, Expectation, InconclusiveKind,
     InconclusiveReason,
@@ -28,6 +30,7 @@ use crate::evaluation::recovery::RecoveryTracker;
 use crate::evaluation::verdict;
 use crate::observation::cluster_view::{ClusterView, SimWorldQuery};
 use crate::observation::impact::PartitionLog;
+use crate::observation::invariant_list;
 use crate::observation::outages;
 use crate::observation::run_log::{Attribution, RunLog, panic_failure};
 use crate::observation::service_log::ServiceLog;
@@ -53,8 +56,6 @@ pub(crate) struct Evaluator {
     declared_topics: DeclaredTopics,
     metadata_loss: MetadataLoss,
     pub partitions: PartitionLog,
-    /// Guest programs that must finish before the run ends.
-    pub unfinished_guests: SortedSet<String>,
 }
 
 /// The results of a run, other than its violations.
@@ -70,7 +71,7 @@ pub(crate) struct Evaluation {
 impl Evaluator {
     pub fn new(plan: &Plan, cluster: &Cluster, processes: &Processes) -> Self {
         let invariants = match processes {
-            Processes::Simulated => Vec::from_iter(ALL_INVARIANTS),
+            Processes::Simulated | Processes::WithGuests(_) => Vec::from_iter(ALL_INVARIANTS),
             Processes::Real => Vec::from_iter(REAL_RUN_INVARIANTS),
             Processes::External(run) => ALL_INVARIANTS
                 .iter()
@@ -94,7 +95,6 @@ impl Evaluator {
             declared_topics: DeclaredTopics::default(),
             metadata_loss: MetadataLoss::new(plan),
             partitions: PartitionLog::default(),
-            unfinished_guests: SortedSet::new(),
         }
     }
 
@@ -190,6 +190,19 @@ impl Evaluator {
     pub fn abort_for_memory(&mut self, exceeded: MemoryExceeded) {
         self.memory_exceeded = Some(exceeded);
         self.is_cut_short = true;
+    }
+
+    /// Records the first failure of a guest and aborts the run, as a failed assertion ends a test.
+    pub fn guest_failed(&mut self, reason: &str, text: String, at: Instant, log: &mut RunLog) {
+        if !self.is_cut_short {
+            let failure = InvariantFailure::new(
+                &invariant_list::GUEST,
+                FailureReason::named(reason),
+                Message::verbatim(text),
+            );
+            log.add_violation(failure, at, false);
+            self.is_cut_short = true;
+        }
     }
 
     /// Records a panic and aborts the run. The node stopped while handling an input, so nothing
@@ -344,7 +357,7 @@ impl Evaluator {
             inconclusive.push(reason);
         }
         inconclusive.dedup();
-        inconclusive.extend(self.finish_guests(plan, deployment));
+
         if let Some(reason) = undecided_recovery {
             inconclusive.push(reason);
         }
@@ -405,21 +418,6 @@ impl Evaluator {
         metadata_loss
     }
 
-    /// Reports each guest program that is still running, which makes the run inconclusive.
-    fn finish_guests(&self, plan: &Plan, deployment: &mut Deployment) -> Vec<InconclusiveReason> {
-        for guest in &plan.guests {
-            if !deployment.nodes.contains_key(guest) {
-                let notice = format!(
-                    "guest `{guest}` did not run, because its code is provided by a Rust test"
-                );
-                deployment.notices.push(notice);
-            }
-        }
-        let late = self.unfinished_guests.iter();
-        let messages = late.map(|guest| format!("guest `{guest}` was still running at the end"));
-        messages.map(|message| InconclusiveKind::GuestUnfinished.with(message)).collect()
-    }
-
     /// Reads the cluster back, adds any violations, and returns the parts that could not be
     /// evaluated. Afterwards, the simulated clock is ahead of the history.
     pub fn read_back(
@@ -435,12 +433,6 @@ impl Evaluator {
         }
 
         let end = deployment.world.now();
-        // The simulation cannot advance without the test that drives the guests, so nothing can be
-        // read back.
-        if !deployment.guests.is_empty() {
-            return read_back::exempt_periods(log, deployment, end);
-        }
-
         // The read-back updates the history, but the report describes the end of the scenario.
         let history_at_end = deployment.history.clone();
         let Self { invariants, known, .. } = self;

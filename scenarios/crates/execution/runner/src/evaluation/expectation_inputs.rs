@@ -1,12 +1,14 @@
 //! Feeds the state of a run to the `expectations` crate, and logs the expectations that are not
 //! met.
 
+use broker::topic_names;
 use expectations::conditions::ConditionTracker;
 use expectations::outages::ClientActivity;
 use expectations::recovery::{Health, RecoveryLog};
 use expectations::windows::FiringTimes;
 use expectations::{ClusterState, ExpectationResults, UnmetExpectation};
 use invariants::InvariantFailure;
+use kafka_wire::id::Offset;
 use machine::Instant;
 use report::failure_id::FailureReason;
 use report::impact::Impact;
@@ -168,9 +170,21 @@ impl ExpectationTracker {
             missed_faults: outages::missed_faults(plan, deployment),
             last_used_at: outages::last_used_at(plan, deployment),
             last_fault_at: self.recovery.last_fault_at(),
+            has_guests: !plan.guests.is_empty(),
         };
         expectations::outages::evaluate_limit(plan, impact, &activity, end, &mut results);
-        expectations::records::evaluate(plan, impact, clients, end, &mut results);
+        let has_committed_records = deployment.history.kafka.partitions.iter().any(|partition| {
+            partition.max_high_watermark > Offset::ZERO
+                && !topic_names::is_internal(&partition.name.topic)
+        });
+        expectations::records::evaluate(
+            plan,
+            impact,
+            clients,
+            has_committed_records,
+            end,
+            &mut results,
+        );
         log_results(results, log)
     }
 }

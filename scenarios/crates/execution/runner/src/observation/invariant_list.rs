@@ -60,7 +60,8 @@ pub const GUEST: InvariantDescription = InvariantDescription {
     name: "guest",
     rule: "A test's guest programs succeed.",
     explanation: "A guest is a test's own async code, running inside the simulation. The run \
-         fails if a guest returns an error or panics.",
+         fails if any of its tasks panics, if it returns an error, or if an `always` assertion or \
+         a final check fails. A guest client must also finish before the run ends.",
     exemptions: &[],
     exempt_during: &[],
 };

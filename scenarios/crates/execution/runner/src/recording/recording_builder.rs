@@ -40,6 +40,7 @@ pub(crate) struct RecordingBuilder {
     /// The KRaft controller nodes in [`Recording::servers`].
     controllers: Vec<NodeId>,
     clients: Vec<NodeId>,
+    /// The nodes of [`Recording::instances`], followed by those of [`Recording::guests`].
     instances: Vec<NodeId>,
     /// The offset up to which each replica has acknowledged records, by partition and replica.
     acknowledged: SortedMap<(usize, usize), i64>,
@@ -126,10 +127,11 @@ impl RecordingBuilder {
             assigned: Default::default(),
             expected: Vec::new(),
         });
-        let instances = deployment.application.instances.iter().map(|node| Instance {
+        let new_instance = |node: &NodeId| Instance {
             name: world.name_of(*node).to_owned(),
+            host: world.host_of(*node).0,
             state: Track::default(),
-        });
+        };
         let zones = cluster
             .nodes_by_zone()
             .into_iter()
@@ -146,7 +148,8 @@ impl RecordingBuilder {
             controller: Default::default(),
             partitions: Vec::new(),
             clients: clients.collect(),
-            instances: instances.collect(),
+            instances: deployment.application.instances.iter().map(new_instance).collect(),
+            guests: deployment.guests.iter().map(new_instance).collect(),
             steps: Vec::new(),
             cuts: Vec::new(),
             samples: Vec::new(),
@@ -160,7 +163,7 @@ impl RecordingBuilder {
             roles,
             controllers,
             clients: deployment.clients.clone(),
-            instances: deployment.application.instances.clone(),
+            instances: [&deployment.application.instances[..], &deployment.guests[..]].concat(),
             acknowledged: SortedMap::new(),
             destinations: SortedMap::new(),
             sample_interval: Duration::from_micros(plan.duration.as_micros() / SAMPLES),
@@ -180,7 +183,7 @@ impl RecordingBuilder {
         world: &World<Node>,
     ) {
         let mut is_sampled = false;
-        // Guest programs are added after the roles are assigned, so they have no entry.
+        // A node that is added during the run has no entry.
         let role = self.roles.get(node.0 as usize).copied().unwrap_or(RecordedRole::Other);
         match (event, role) {
             (NodeEvent::ZooKeeper(_), RecordedRole::Server(index)) => {
@@ -286,7 +289,8 @@ impl RecordingBuilder {
                 client.assigned.set(at, Vec::new());
             }
         }
-        for (instance, node) in self.recording.instances.iter_mut().zip(&self.instances) {
+        let instances = self.recording.instances.iter_mut().chain(&mut self.recording.guests);
+        for (instance, node) in instances.zip(&self.instances) {
             if world.incarnation(*node) > 0 {
                 instance.state.set(at, client_state(*node, world));
             }
@@ -887,7 +891,8 @@ fn end_of_step(recording: &Recording, actions: &[ActionKind], index: usize) -> u
 /// When a node ran again after it was first down or paused at or after `from`.
 fn end_of_downtime(recording: &Recording, name: &str, from: u64) -> Option<u64> {
     let end = recording.end;
-    if let Some(instance) = recording.instances.iter().find(|instance| instance.name == name) {
+    let mut instances = recording.instances.iter().chain(&recording.guests);
+    if let Some(instance) = instances.find(|instance| instance.name == name) {
         return end_of(&instance.state, |state| *state != ClientState::Running, from, end);
     }
     if let Some(client) = recording.clients.iter().find(|client| client.name == name) {

@@ -276,6 +276,9 @@ pub fn exemptions(invariants: &InvariantSet, deployment: &Deployment) -> Vec<Exe
 /// Returns the periods during which invariants were not evaluated.
 pub fn exempt_periods(invariants: &InvariantSet, deployment: &Deployment) -> Vec<ExemptPeriod> {
     let mut all = Vec::new();
+    if deployment.cluster_nodes().next().is_none() {
+        return all;
+    }
     for (exemption, names) in invariants.exempt_periods() {
         let mut summary = to_report(&exemption, names, deployment);
         let Exemption { reason, subject, to, .. } = exemption;
@@ -335,6 +338,9 @@ pub fn invariants(
 ) -> InvariantResults {
     let evaluated: Vec<_> = invariants.evaluated().collect();
     let mut results = InvariantResults::default();
+    if run.has_only_guests {
+        return results;
+    }
     for name in invariant_list::invariants().map(|invariant| invariant.name) {
         let mut violations = run.violations.iter().chain(&run.accepted);
         let mut gaps = run.exemptions.iter().chain(&run.exempt_periods);

@@ -227,7 +227,9 @@ impl StepEffects {
         faults.retain(|fault| {
             match *fault {
                 Fault::Restart { node }
-                    if (waits_for_exit || deployment.application.instances.contains(&node))
+                    if (waits_for_exit
+                        || deployment.application.instances.contains(&node)
+                        || deployment.guests.contains(&node))
                         && self.is_stopping(node, deployment) =>
                 {
                     self.waiting_starts.entry(node).or_insert(self.outcomes.len());

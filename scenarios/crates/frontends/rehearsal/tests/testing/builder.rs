@@ -127,7 +127,7 @@ fn errors_name_the_invalid_step_client_or_topic() {
     let nodes = || cluster().zookeepers(3).brokers(3);
     let valid = || Scenario::builder("errors").duration(secs(20)).cluster(nodes().topic(orders()));
     let shop = |producer: Producer| valid().client(client("shop").does(producer));
-    valid().build().expect("the base scenario is valid");
+    _ = valid().build().expect("the base scenario is valid");
     for (builder, expected) in [
         (valid().step(kill("kafka-9").id("down").at(secs(1))), "step `down`: no node `kafka-9`"),
         (valid().step(kill("leader(").at(secs(1))), "expected a partition"),

@@ -1,16 +1,52 @@
 //! The tests shown in the README and the guide. A documentation test checks that the examples match
 //! this file.
 
-use rehearsal::{Scenario, ScenarioError, build::*};
+use std::{collections::BTreeSet, error::Error};
+
+use rehearsal::guest::{kafka::Consumer, shared, time::sleep};
+use rehearsal::{Scenario, build::*};
+
+/// Your code. If it commits before the `for` loop instead, the test fails.
+async fn billing() -> Result<(), Box<dyn Error>> {
+    let properties = [
+        ("group.id", "billing"),
+        ("auto.offset.reset", "earliest"),
+        ("max.poll.interval.ms", "30000"),
+        ("max.poll.records", "10"),
+    ];
+    let orders = Consumer::subscribe("orders", &properties)?;
+    loop {
+        let records = orders.poll(secs(1)).await?;
+        for record in records {
+            sleep(millis(600)).await;
+            shared(|billed: &mut BTreeSet<i64>| billed.insert(record.offset));
+        }
+        orders.commit().await.ok();
+    }
+}
 
 #[test]
-fn orders_survive_a_broker() -> Result<(), ScenarioError> {
+fn every_order_is_billed() -> Result<(), Box<dyn Error>> {
+    let orders = produce("orders").rate(1).batches(150).delivery_timeout(secs(300));
+    let scenario = Scenario::builder("billing")
+        .duration(secs(300))
+        .cluster(cluster().controllers(1).brokers(3).topic(topic("orders").replication_factor(3)))
+        .client(client("shop").does(orders))
+        .guest_server("billing", billing)
+        .final_check(|| shared(|billed: &mut BTreeSet<i64>| assert_eq!(billed.len(), 150)))
+        .build()?;
+    scenario.chaos().seeds(1..=5).assert_holds();
+    Ok(())
+}
+
+#[test]
+fn orders_survive_a_broker() -> Result<(), Box<dyn Error>> {
     let orders = topic("orders").replication_factor(3).min_insync_replicas(2);
     let scenario = Scenario::builder("orders-survive-a-broker")
         .duration(secs(30))
         .cluster(cluster().controllers(3).brokers(3).topic(orders))
         .client(client("shop").does(produce("orders").rate(20).acks(Acks::All)))
-        .step(kill("leader(orders-0)").id("down").at(secs(5)))
+        .step(kill(leader("orders", 0)).at(secs(5)))
         .expect(no_data_loss())
         .expect(max_outage(secs(15)))
         .build()?;
@@ -19,16 +55,47 @@ fn orders_survive_a_broker() -> Result<(), ScenarioError> {
 }
 
 #[test]
-fn a_new_leader_is_elected() -> Result<(), Box<dyn std::error::Error>> {
+fn a_new_leader_is_elected() -> Result<(), Box<dyn Error>> {
     let scenario = Scenario::builder("step-by-step")
         .duration(secs(60))
         .cluster(cluster().controllers(3).brokers(3).topic(topic("orders").replication_factor(3)))
         .client(client("shop").does(produce("orders").rate(20)))
         .build()?;
     let mut sim = scenario.start(1)?; // seed 1
-    sim.run_until("acked(shop) > 100")?;
-    sim.kill("leader(orders-0)");
-    sim.run_until("leader(orders-0) is up and leader-epoch(orders-0) > 0")?;
-    assert_eq!(sim.finish().verdict, rehearsal::Verdict::Pass);
+    sim.run_until(acked("shop").above(100))?;
+    let dead = sim.kill(leader("orders", 0))?;
+    sim.run_until(leader("orders", 0).is_not(dead))?;
+    Ok(())
+}
+
+use rehearsal::guest::net::{TcpListener, TcpStream};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+async fn server() -> std::io::Result<()> {
+    let listener = TcpListener::bind("0.0.0.0:7000").await?;
+    loop {
+        let (mut stream, _) = listener.accept().await?;
+        stream.write_u8(42).await.ok();
+    }
+}
+
+async fn ask() -> std::io::Result<u8> {
+    TcpStream::connect("server:7000").await?.read_u8().await
+}
+
+#[test]
+fn the_server_returns_after_a_crash() -> Result<(), Box<dyn Error>> {
+    let scenario = Scenario::builder("crash")
+        .duration(secs(10))
+        .guest_server("server", server)
+        .guest_client("client", || async {
+            for expected in [Some(42), None, Some(42)] {
+                sleep(secs(2)).await;
+                assert_eq!(ask().await.ok(), expected);
+            }
+        })
+        .step(kill("server").at(secs(3)).lasting(secs(2)))
+        .build()?;
+    scenario.seeds(1..=10).assert_holds();
     Ok(())
 }

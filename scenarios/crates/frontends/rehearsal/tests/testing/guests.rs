@@ -1,192 +1,247 @@
-//! Guest programs in the simulated network.
+//! Guests as nodes: their processes, their failures and their determinism.
 
-use std::io;
+use std::collections::HashSet;
+use std::future::pending;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::SystemTime;
 
 use rehearsal::build::*;
-use rehearsal::guest::{Net, time};
-use rehearsal::{Run, Scenario, Verdict};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use rehearsal::guest::{self, always, fs, now, reached, shared, signal, task, time};
+use rehearsal::{FailureKind, Scenario, ScenarioError, Verdict};
 
-/// Sends an `ApiVersions` request and reads the response.
-async fn api_versions(net: &Net, broker: &str) -> io::Result<u32> {
-    // Length, API key 18 (`ApiVersions`), version 0, correlation id 7, no client id.
-    const REQUEST: [u8; 14] = [0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 7, 255, 255];
-    let mut stream = net.connect(broker).await?;
-    stream.write_all(&REQUEST).await?;
-    let length = stream.read_u32().await?;
-    let mut response = vec![0; usize::try_from(length).expect("the length fits in usize")];
-    stream.read_exact(&mut response).await?;
-    Ok(length)
+use crate::holds::assert_has;
+
+pub fn without_cluster() -> Builder {
+    Scenario::builder("guests").duration(secs(20))
 }
 
-/// Connects to the first broker every second and logs when the result changes.
-async fn watch(net: Net) {
-    let mut was_up = None;
-    loop {
-        let timeout = Duration::from_secs(3);
-        let response = time::timeout(timeout, api_versions(&net, "kafka-1:9092")).await;
-        let is_up = response.is_ok_and(|response| response.is_ok());
-        if was_up != Some(is_up) {
-            net.log(if is_up { "kafka-1 responds" } else { "kafka-1 does not respond" });
-            was_up = Some(is_up);
+/// The message of the failure, on one line.
+#[track_caller]
+fn failure_of(builder: Builder) -> String {
+    let failure = builder.build().expect("a valid scenario").holds().expect_err("a guest fails");
+    Vec::from_iter(failure.to_string().split_whitespace()).join(" ")
+}
+
+#[test]
+fn all_tasks_are_killed_and_paused_with_their_node() -> Result<(), ScenarioError> {
+    async fn beat() {
+        for number in 1.. {
+            shared(|beats: &mut Vec<(u32, u128)>| beats.push((number, now().as_millis())));
+            time::sleep(secs(2)).await;
         }
-        time::sleep(Duration::from_secs(1)).await;
     }
-}
-
-/// A scenario with a broker restart and a network partition.
-fn intermittent_broker() -> Builder {
-    Scenario::builder("comes-and-goes")
-        .duration(secs(60))
-        .guest("watcher")
-        .cluster(cluster().zookeepers(1).brokers(1))
-        .step(kill("kafka-1").at(secs(10)..=secs(12)).lasting(secs(20)))
-        .step(partition("watcher", "kafka-1").at(secs(40)).lasting(secs(5)))
-}
-
-/// The log lines of the guests, with their times.
-fn log_of(run: &Run) -> String {
-    let lines = run.timeline();
-    let guest_lines = lines.lines().filter(|line| {
-        (line.contains(" watcher ") || line.contains(" shop ")) && !line.contains('!')
-    });
-    let columns = guest_lines.map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
-    columns.collect::<Vec<_>>().join("\n")
-}
-
-#[test]
-fn a_guest_observes_broker_failures_and_partitions() -> Result<(), rehearsal::ScenarioError> {
-    let scenario = intermittent_broker().build()?.guest("watcher", watch);
-    let runs = scenario.clone().seeds(1..=2).assert_holds();
-    insta::assert_snapshot!(log_of(&runs[0]), @"
-    2.085 s watcher kafka-1 responds
-    11.103 s watcher kafka-1 does not respond
-    35.301 s watcher kafka-1 responds
-    43.310 s watcher kafka-1 does not respond
-    45.312 s watcher kafka-1 responds
-    ");
-    let again = scenario.seeds(1..=2).assert_holds();
-    let fingerprints =
-        |runs: &[Run]| runs.iter().map(|run| run.fingerprint.clone()).collect::<Vec<_>>();
-    assert_eq!(fingerprints(&runs), fingerprints(&again), "the same seeds replay the same runs");
-    assert_ne!(runs[0].fingerprint, runs[1].fingerprint, "different seeds give different runs");
-    Ok(())
-}
-
-/// Counts how often it was started and logs a line every second.
-fn shop(
-    starts: Arc<AtomicU32>,
-) -> impl Fn(Net) -> std::pin::Pin<Box<dyn Future<Output = ()> + Send>> {
-    move |net| {
-        let incarnation = starts.fetch_add(1, Ordering::Relaxed) + 1;
-        Box::pin(async move {
-            for beat in 1.. {
-                net.log(format!("beat {beat} of process {incarnation}"));
-                time::sleep(Duration::from_secs(1)).await;
-            }
-        })
-    }
-}
-
-#[test]
-fn a_guest_is_killed_and_paused_with_its_node() -> Result<(), rehearsal::ScenarioError> {
-    let starts = Arc::new(AtomicU32::new(0));
-    let built = Scenario::builder("kill-a-guest")
+    without_cluster()
         .duration(secs(12))
-        .guest("shop")
-        .cluster(cluster().zookeepers(1))
-        .step(kill("shop").at(millis(2500)).lasting(secs(2)))
-        .step(pause("shop").at(millis(6200)).lasting(secs(3)));
-    let scenario = built.build()?.guest("shop", shop(Arc::clone(&starts)));
-    let run = &scenario.seed(1).run()?[0];
-    insta::assert_snapshot!(log_of(run), @"
-    0.000 s shop beat 1 of process 1
-    1.000 s shop beat 2 of process 1
-    2.000 s shop beat 3 of process 1
-    4.500 s shop beat 1 of process 2
-    5.500 s shop beat 2 of process 2
-    9.200 s shop beat 3 of process 2
-    10.200 s shop beat 4 of process 2
-    11.200 s shop beat 5 of process 2
-    ");
-    assert_eq!(starts.load(Ordering::Relaxed), 2);
+        .guest_server("a", || async { drop(task::spawn(beat())) })
+        .step(kill("a").at(millis(2500)).lasting(secs(2)))
+        .step(pause("a").at(millis(6200)).lasting(secs(3)))
+        .final_check(|| {
+            let beats: Vec<(u32, u128)> = shared(std::mem::take);
+            assert_eq!(beats, [(1, 0), (2, 2000), (1, 4500), (2, 9200), (3, 11200)]);
+        })
+        .build()?
+        .assert_holds();
     Ok(())
 }
 
 #[test]
-fn a_guest_error_or_panic_fails_the_run() -> Result<(), rehearsal::ScenarioError> {
-    let built = Scenario::builder("guests-fail").duration(secs(5)).cluster(cluster().zookeepers(1));
-    let fails = |_: Net| async {
-        time::sleep(Duration::from_secs(1)).await;
-        Err::<(), _>("an order has no invoice")
-    };
-    let panics = |net: Net| async move {
-        time::sleep(Duration::from_secs(2)).await;
-        assert_eq!(net.brokers().len(), 3, "brokers");
-    };
-    let ends = |net: Net| async move { assert_eq!(net.zookeeper(), "zk-1:2181") };
-    let scenario = built.build()?.guest("a", fails).guest("b", panics).guest("c", ends);
-    let failure = scenario.holds().expect_err("two guests fail");
-    let run = failure.run().expect("the scenario ran");
-    assert_eq!(run.verdict, Verdict::Fail);
-    let messages: Vec<_> =
-        run.violations.iter().map(|violation| violation.message.as_str()).collect();
-    assert_eq!(messages[0], "a: an order has no invoice");
-    assert!(messages[1].starts_with("b: panicked: assertion"), "{messages:?}");
-    assert_eq!(messages.len(), 2);
+fn only_a_graceful_stop_runs_destructors_with_any_effect() -> Result<(), ScenarioError> {
+    struct Flush;
+    impl Drop for Flush {
+        fn drop(&mut self) {
+            shared(|flushes: &mut u32| *flushes += 1);
+        }
+    }
+    async fn server() -> std::io::Result<()> {
+        let _flush = Flush;
+        signal::ctrl_c().await?;
+        time::sleep(secs(2)).await;
+        Ok(())
+    }
+    for (step, flushes) in [(stop("a"), 1), (kill("a"), 0), (power_loss("a"), 0)] {
+        without_cluster()
+            .guest_server("a", server)
+            .step(step.at(secs(1)).lasting(secs(1)))
+            .expect(finally("a is up"))
+            .final_check(move || shared(|count: &mut u32| assert_eq!(*count, flushes)))
+            .build()?
+            .assert_holds();
+    }
     Ok(())
 }
 
 #[test]
-fn a_missing_result_is_inconclusive() -> Result<(), rehearsal::ScenarioError> {
-    let built = Scenario::builder("too-late").duration(secs(5)).cluster(cluster().zookeepers(1));
-    let late = |_: Net| async {
-        time::sleep(Duration::from_secs(6)).await;
-        Ok::<(), io::Error>(())
-    };
-    let failure = built.build()?.guest("auditor", late).holds().expect_err("5 s are not enough");
-    assert!(!failure.is_broken());
-    let run = failure.run().expect("the scenario ran");
-    assert_eq!(run.verdict, Verdict::Inconclusive);
-    assert!(
-        run.inconclusive_reasons[0].message.contains("`auditor`"),
-        "{:?}",
-        run.inconclusive_reasons
-    );
+fn every_kind_of_failure_is_a_violation_with_a_seed() {
+    let base = without_cluster;
+    let in_task = || async { drop(task::spawn(async { panic!("in a task") })) };
+    for (builder, expected) in [
+        (base().guest_server("a", in_task), "a panicked: in a task (scenarios/"),
+        (base().guest_server("a", || async { assert_eq!(guest::name(), "b") }), "a panicked: "),
+        (base().guest_server("a", || async { Err("no invoice") }), "an error: no invoice"),
+        (base().guest_server("a", || async { always(false, "paid") }), "a violated `paid`"),
+        (base().guest_client("a", pending::<()>), "a did not finish"),
+        (
+            base().guest_client("a", || async {
+                loop {
+                    drop(fs::File::open("lock").await);
+                    time::sleep(secs(1)).await;
+                }
+            }),
+            "a opens /lock",
+        ),
+        (base().guest_server("a", || async {}).final_check(|| always(false, "paid")), "`paid`"),
+        (base().guest_server("a", || async {}).final_check(|| Err("odd")), "check failed: odd"),
+    ] {
+        let replay = "REHEARSAL_SEED=1 cargo test guests::every";
+        assert_has(&failure_of(builder), &["FAIL guests seed 1", expected, replay]);
+    }
+}
+
+#[test]
+fn real_tokio_is_reported_with_the_fix() {
+    let base = without_cluster;
+    for builder in [
+        base().guest_server("a", || async { drop(tokio::spawn(async {})) }),
+        base().guest_server("a", || async { drop(tokio::task::spawn_blocking(|| ())) }),
+        base().guest_server("a", || tokio::time::sleep(secs(1))),
+        base().guest_server("a", || async {
+            drop(tokio::net::TcpListener::bind("127.0.0.1:0").await);
+        }),
+    ] {
+        assert_has(&failure_of(builder), &["FAIL", "madsim-", "rehearsal::guest::{net, fs}"]);
+    }
+    let madsim = base().guest_server("a", || async {
+        drop(madsim::net::TcpListener::bind("0.0.0.0:80").await);
+    });
+    assert_has(&failure_of(madsim), &["FAIL", "which no fault reaches"]);
+}
+
+#[test]
+fn what_was_not_tested_does_not_pass() -> Result<(), ScenarioError> {
+    let idle = without_cluster().guest_server("a", || async { reached("start") });
+    idle.clone().expect(sometimes("start")).build()?.assert_holds();
+    assert_has(&failure_of(idle.clone().expect(sometimes("end"))), &["INCONCLUSIVE", "`end`"]);
+
+    let skewed = idle.clone().step(clock_jump("a", secs(5)).at(secs(1)));
+    assert_has(&failure_of(skewed), &["INCONCLUSIVE", "wall_clock"]);
+
+    let diskless = idle.clone().step(fail_writes("a").at(secs(1)));
+    assert_has(&failure_of(diskless), &["INCONCLUSIVE", "`guest::fs`"]);
+    assert_has(&failure_of(idle.clone().expect(recovers_within(secs(5)))), &["cannot tell"]);
+
+    let without_code = Scenario::parse(&idle.build()?.to_toml())?;
+    assert_eq!(without_code.run_unchecked()?[0].verdict, Verdict::Inconclusive);
+
+    let brief = idle.guest_client("b", || time::sleep(millis(5))).build()?.chaos().seeds(1..=8);
+    let failure = brief.holds().expect_err("no fault meets the client");
+    assert!(matches!(failure.kind(), FailureKind::WorkloadNotFaulted), "{failure}");
     Ok(())
 }
 
 #[test]
-fn a_test_controls_a_run_with_guests() -> Result<(), Box<dyn std::error::Error>> {
-    let seen = Arc::new(Mutex::new(Vec::new()));
-    let results = Arc::clone(&seen);
-    let watcher = move |net: Net| {
-        let results = Arc::clone(&results);
-        async move {
-            let response = api_versions(&net, &net.brokers()[0]).await;
-            results
-                .lock()
-                .expect("the mutex is not poisoned")
-                .push(response.map_err(|error| error.kind()));
+fn a_clock_jump_moves_the_wall_clock() -> Result<(), ScenarioError> {
+    async fn client() {
+        time::sleep(secs(2)).await;
+        let ahead = guest::wall_clock().await.duration_since(SystemTime::now());
+        assert!(ahead.is_ok_and(|ahead| ahead.abs_diff(secs(5)) < millis(1)));
+    }
+    let jump = clock_jump("a", secs(5)).at(secs(1));
+    without_cluster().guest_client("a", client).step(jump).build()?.assert_holds();
+    Ok(())
+}
+
+/// Writes the result of every source of randomness that the seed must control.
+async fn gambler() -> std::io::Result<()> {
+    for _ in 0..20 {
+        let branch = tokio::select! { () = async {} => 1, () = async {} => 2 };
+        let order = HashSet::<u32>::from_iter(0..10);
+        let (number, time) = (guest::rand::random::<u64>(), SystemTime::now());
+        tracing::debug!(branch, "has chosen");
+        fs::write("results", format!("{branch} {order:?} {number} {time:?}")).await?;
+        time::sleep(secs(1)).await;
+    }
+    Ok(())
+}
+
+#[test]
+fn the_seed_determines_a_run_whatever_is_logged() -> Result<(), ScenarioError> {
+    let builder = without_cluster().guest_server("a", gambler).guest_server("b", gambler);
+    let scenario = builder.build()?.chaos().seeds(1..=10);
+    let fingerprints =
+        || Vec::from_iter(scenario.assert_holds().iter().map(|run| run.fingerprint.clone()));
+    let logged = tracing::subscriber::with_default(tracing_subscriber::registry(), fingerprints);
+    assert_eq!(logged, fingerprints());
+    assert_eq!(HashSet::<String>::from_iter(logged).len(), 10);
+    Ok(())
+}
+
+#[test]
+fn a_run_that_does_not_repeat_says_where_it_diverged() {
+    static STARTS: AtomicU32 = AtomicU32::new(0);
+    let leaky = without_cluster().guest_server("a", || async {
+        time::sleep(secs(3)).await;
+        fs::write("id", STARTS.fetch_add(1, Ordering::Relaxed).to_string()).await
+    });
+    assert_has(&failure_of(leaky), &["INCONCLUSIVE", "first 3.0000", "a writes \"0\"", "\"1\""]);
+}
+
+#[test]
+fn a_missing_sync_is_found_shrunk_and_replayed() -> Result<(), ScenarioError> {
+    async fn counter(syncs: bool) -> std::io::Result<()> {
+        let mut count = fs::read("count").await.map_or(0, |bytes| bytes.len());
+        tracing::info!(count, "recovered");
+        always(shared(|promised: &mut usize| *promised <= count), "the count is durable");
+        loop {
+            count += 1;
+            fs::write("new", vec![1; count]).await?;
+            if syncs {
+                fs::File::open("new").await?.sync_all().await?;
+            }
+            fs::rename("new", "count").await?;
+            fs::File::open("/").await?.sync_all().await?;
+            shared(|promised: &mut usize| *promised = count);
+            time::sleep(secs(1)).await;
+        }
+    }
+    let fixed = without_cluster().guest_server("a", || counter(true)).build()?;
+    fixed.clone().chaos().seeds(1..=30).assert_holds();
+    for kind in [ChaosFault::FullDisk, ChaosFault::LyingFsync] {
+        let harsh = fixed.clone().chaos_with(random_faults().kinds([kind]))?.seeds(1..=10);
+        assert!(harsh.holds().is_err_and(|failure| failure.is_broken()), "{kind:?}");
+    }
+
+    let buggy = without_cluster().guest_server("a", || counter(false)).build()?;
+    let failure = buggy.clone().chaos().seeds(1..=30).holds().expect_err("the file is not synced");
+    assert_eq!(failure.shrunk_steps(), Some(1), "{failure}");
+    let text = failure.to_string();
+    assert_has(&text, &["\nCause\n", "a: recovered count=0"]);
+    let saved = crate::holds::path_after("Scenario:", &text);
+    assert!(buggy.replay(saved)?.holds().is_err_and(|failure| failure.is_broken()));
+    fixed.replay(saved)?.assert_holds();
+    let stricter = without_cluster().guest_server("a", || counter(true)).expect(finally("a is up"));
+    assert!(stricter.build()?.replay(saved).is_err(), "the file lacks the expectation");
+    Ok(())
+}
+
+#[test]
+fn a_test_drives_guests() -> Result<(), ScenarioError> {
+    let ticker = || async {
+        for _ in 0..10 {
+            time::sleep(secs(1)).await;
+            shared(|ticks: &mut u32| *ticks += 1);
         }
     };
-    let scenario = intermittent_broker().build()?.guest("watcher", watcher);
-    let mut sim = scenario.start(1)?;
-    sim.step_until(|state| state.registered_brokers() == ["kafka-1"])?;
-    assert!(
-        seen.lock().expect("the mutex is not poisoned").is_empty(),
-        "guests start after the brokers"
-    );
-    sim.run_for(Duration::from_secs(5));
-    assert!(matches!(seen.lock().expect("the mutex is not poisoned")[..], [Ok(_)]));
-    sim.kill("kafka-1");
-    sim.kill("watcher");
-    sim.start("watcher");
-    sim.run_for(Duration::from_secs(1));
-    let refused = Err(io::ErrorKind::ConnectionRefused);
-    assert_eq!(seen.lock().expect("the mutex is not poisoned").last(), Some(&refused));
+    let scenario = without_cluster().guest_server("a", ticker).build()?;
+    assert!(scenario.start(1).is_err());
+    scenario.seeds(1..=2).drive(|sim| {
+        sim.step_until(|_| shared(|ticks: &mut u32| *ticks == 3))?;
+        assert_eq!(sim.now().as_millis(), 3_000);
+        sim.kill("a")?;
+        sim.run_for(secs(5))?;
+        sim.start("a")?;
+        sim.run_for(millis(1_500))?;
+        assert_eq!(shared(|ticks: &mut u32| *ticks), 4);
+        Ok(())
+    });
     Ok(())
 }

@@ -13,7 +13,14 @@ timeline = { steps = [{ id = "down", at = "5s", do = "kill", nodes = "zk.leader"
 expect   = { never = [{ condition = "not zk.quorum", during = "3s..end" }] }
 "#;
 
-fn assert_has(text: &str, parts: &[&str]) {
+/// The path that follows a label in the message of a failure.
+pub fn path_after<'a>(label: &str, text: &'a str) -> &'a str {
+    let rest = text.lines().find_map(|line| line.strip_prefix(label)).expect("the label exists");
+    rest.split_once(" (shrunk").map_or(rest, |(path, _)| path).trim()
+}
+
+#[track_caller]
+pub fn assert_has(text: &str, parts: &[&str]) {
     for part in parts {
         assert!(text.contains(part), "no `{part}` in:\n{text}");
     }
@@ -23,7 +30,7 @@ fn assert_has(text: &str, parts: &[&str]) {
 fn a_built_in_scenario_passes_and_can_be_replayed() -> Result<(), ScenarioError> {
     let runs = Scenario::open(LIBRARY)?.seeds(1..=2).assert_holds();
     assert_eq!(runs.iter().map(|run| run.seed).collect::<Vec<_>>(), [1, 2]);
-    let again = Scenario::open(LIBRARY)?.seed(2).run()?;
+    let again = Scenario::open(LIBRARY)?.seed(2).run_unchecked()?;
     assert_eq!(runs[1].fingerprint, again[0].fingerprint);
     assert_has(&runs[0].timeline(), &["   0.000 s   zk-2", " ! "]);
     Ok(())
@@ -39,13 +46,18 @@ fn a_failure_shows_its_cause_and_replay_command() -> Result<(), ScenarioError> {
         &failure.to_string(),
         &[
             "FAIL  expects-too-much  seed 4\n",
-            "expect at 5.000 s",
-            "    observed  never `not zk.quorum`",
-            "    preceding events\n",
-            "5.000s ! down kill zk-3\n",
+            "never `not zk.quorum`",
+            "\nCause\n",
+            "kill zk-3 (step `down`); without it",
+            concat!("Test:     ", file!()),
             "REHEARSAL_SEED=4 cargo test holds::a_failure_shows_its_cause_and_replay_command\n",
         ],
     );
+    let text = failure.to_string();
+    let saved = Scenario::open(path_after("Scenario:", &text))?.run_unchecked()?;
+    assert_eq!((saved[0].seed, saved[0].verdict), (4, Verdict::Fail));
+    let report = std::fs::read_to_string(path_after("Report:", &text));
+    assert!(report.is_ok_and(|html| html.contains("expects-too-much")));
     assert_eq!(failure.seed(), Some(4));
     assert!(failure.is_broken());
     Ok(())
@@ -56,7 +68,7 @@ fn a_scenario_file_failure_also_shows_the_cli_replay_command() -> Result<(), Sce
     let compose = "../../../clusters/wurstmeister-three-by-mistake/docker-compose.yml";
     let file = "../../../library/lose-two-of-three-zookeepers.toml";
     let failure = Scenario::open(file)?.on(compose).seed(3).holds().expect_err("no ensemble");
-    let command = format!("    or: rehearsal run {file} --seed 3 --cluster {compose}\n");
+    let command = format!("or:       rehearsal run {file} --seed 3 --cluster {compose}\n");
     assert_has(&failure.to_string(), &["REHEARSAL_SEED=3 cargo test holds::", &command]);
     let run = failure.run().expect("the scenario ran");
     assert_eq!(run.verdict, Verdict::Fail);
@@ -98,6 +110,6 @@ fn an_empty_range_of_seeds_does_not_pass() -> Result<(), ScenarioError> {
     let scenario = Scenario::open(LIBRARY)?.seeds(std::ops::RangeInclusive::new(5, 1));
     let failure = scenario.holds().expect_err("nothing was run");
     assert_has(&failure.to_string(), &["the seed range 5..=1 is empty"]);
-    assert!(scenario.run().is_err());
+    assert!(scenario.run_unchecked().is_err());
     Ok(())
 }

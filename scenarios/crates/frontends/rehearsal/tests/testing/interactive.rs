@@ -1,9 +1,12 @@
 //! Runs that are controlled by a test.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use rehearsal::build::*;
-use rehearsal::{Scenario, Verdict};
+use rehearsal::{Scenario, Sim, Verdict};
+
+use crate::holds::assert_has;
 
 /// A two-minute scenario with three ZooKeeper servers, three brokers, one topic and one producer.
 fn orders() -> Builder {
@@ -20,7 +23,7 @@ fn a_test_controls_a_run_and_inspects_the_cluster() -> Result<(), Box<dyn std::e
     sim.step_until(|state| state.leader("orders", 0).as_deref() == Some("kafka-1"))?;
     assert_eq!(sim.inspect(|state| state.registered_brokers()), ["kafka-1", "kafka-2", "kafka-3"]);
     sim.run_until("acked(shop) >= 20 and isr(orders-0).size = 3")?;
-    assert_eq!(sim.kill("leader(orders-0)"), ["kafka-1"]);
+    assert_eq!(sim.kill("leader(orders-0)")?, ["kafka-1"]);
     assert_eq!(
         sim.inspect(|state| (state.leader("orders", 0), state.is_up("kafka-1"))),
         (Some("kafka-1".to_owned()), false)
@@ -28,9 +31,9 @@ fn a_test_controls_a_run_and_inspects_the_cluster() -> Result<(), Box<dyn std::e
     sim.step_until(|state| state.leader("orders", 0).as_deref() == Some("kafka-2"))?;
     assert_eq!(sim.inspect(|state| state.isr("orders", 0)), ["kafka-2", "kafka-3"]);
     let before = sim.now();
-    sim.run_for(Duration::from_secs(5));
+    sim.run_for(Duration::from_secs(5))?;
     assert_eq!(sim.now() - before, Duration::from_secs(5));
-    sim.start("victims(step-1)");
+    sim.start("victims(step-1)")?;
     sim.step_until(|state| state.isr("orders", 0).len() == 3)?;
     assert_eq!(
         sim.inspect(|state| (state.lost_records("orders"), state.leader_epoch("orders", 0))),
@@ -51,53 +54,78 @@ fn stepping_does_not_change_the_fingerprint() -> Result<(), Box<dyn std::error::
     let scenario = orders().duration(secs(20)).build()?;
     let mut sim = scenario.start(3)?;
     for _ in 0..7 {
-        sim.run_for(Duration::from_secs(2));
+        sim.run_for(Duration::from_secs(2))?;
     }
-    assert_eq!(sim.finish().fingerprint, scenario.seed(3).run()?[0].fingerprint);
+    assert_eq!(sim.finish().fingerprint, scenario.seed(3).run_unchecked()?[0].fingerprint);
     Ok(())
 }
 
-#[test]
-fn a_timeout_shows_the_cluster_state() -> Result<(), rehearsal::ScenarioError> {
-    let mut sim = orders().build()?.start(1)?;
-    sim.set_timeout(Duration::from_secs(30));
-    let error = sim
-        .step_until(|state| state.leader("orders", 0).as_deref() == Some("kafka-9"))
-        .expect_err("no broker 9");
-    insta::assert_snapshot!(error, @"
-    the condition did not become true within 30.000 s
-    zookeeper   leader with a quorum: zk-3
-    brokers     registered kafka-1, kafka-2, kafka-3; controller kafka-1
-    orders-0    leader kafka-1; in sync kafka-1, kafka-2, kafka-3
-    shop        acknowledged 269, failed 0
-    ");
-    assert_eq!((error.waited(), error.has_scenario_ended()), (Duration::from_secs(30), false));
-    sim.kill("zk-1, zk-2");
-    let error = sim
-        .run_until("zk.quorum and controller is kafka-1")
-        .expect_err("two of three servers are down");
-    let text = error.to_string();
-    assert!(text.starts_with(
-        "`zk.quorum and controller is kafka-1` did not become true within 30.000 s\n"
-    ));
-    assert!(text.contains("\ndown        zk-1, zk-2\n"), "{text}");
-    sim.set_timeout(Duration::from_secs(300));
-    let error = sim.step_until(|state| state.topic_exists("invoices")).expect_err("no such topic");
-    assert!(
-        error
-            .to_string()
-            .contains(" did not become true within 60.000 s, and the scenario has ended\n")
-    );
-    assert!(error.has_scenario_ended());
-    Ok(())
+/// The message with which a test fails.
+#[track_caller]
+fn panic_of(test: impl FnOnce()) -> String {
+    let panic = catch_unwind(AssertUnwindSafe(test)).expect_err("the test must fail");
+    *panic.downcast().expect("the message is formatted")
+}
+
+fn ensemble() -> Builder {
+    Scenario::builder("ensemble").duration(secs(20)).cluster(cluster().zookeepers(4))
+}
+
+fn started(builder: Builder) -> Sim {
+    builder.build().and_then(|scenario| scenario.start(1)).expect("the scenario is valid")
+}
+
+fn split_brain() -> Sim {
+    let mut sim =
+        started(ensemble().cluster(cluster().zookeepers(4).zookeeper_bug("half-is-quorum")));
+    sim.partition("zk-1, zk-2", "zk-3, zk-4").expect("no leader exists yet");
+    sim
 }
 
 #[test]
-fn invalid_steps_return_scenario_errors() -> Result<(), rehearsal::ScenarioError> {
-    let mut sim = orders().build()?.start(1)?;
-    let error = sim.perform(kill("kafka-4")).expect_err("there are only three brokers");
-    assert!(error.to_string().contains("no node `kafka-4`"), "{error}");
-    let error = sim.perform(kill("explode(kafka-1)")).expect_err("no such selector");
-    assert!(error.to_string().contains("`explode(…)`"), "{error}");
-    Ok(())
+fn no_way_of_advancing_and_ending_a_run_hides_a_violation() {
+    let advances: [fn(&mut Sim); 4] = [
+        |_| {},
+        |sim| assert!(sim.run_for(secs(15)).is_err_and(|failure| failure.is_broken())),
+        |sim| assert!(sim.run_until("zk-1 is down").is_err_and(|failure| failure.is_broken())),
+        |sim| assert!(sim.step_until(|_| false).is_err() && sim.kill("zk-1").is_err()),
+    ];
+    let endings: [fn(Sim); 3] =
+        [drop, |sim| drop(sim.finish()), |sim| sim.expect_violation("outage")];
+    for advance in advances {
+        for end in endings {
+            let mut sim = split_brain();
+            advance(&mut sim);
+            assert_has(
+                &panic_of(|| end(sim)),
+                &["FAIL  ensemble  seed 1", "\nCause\n", "\nReport: "],
+            );
+        }
+    }
+    split_brain().expect_violation("one-zookeeper-leader-at-a-time");
+    assert_has(&panic_of(|| started(ensemble()).expect_violation("expect")), &["was not violated"]);
+}
+
+#[test]
+fn dropping_a_run_evaluates_its_expectations() {
+    let sim = started(ensemble().expect(finally("zk-1 is down")));
+    assert_has(&panic_of(|| drop(sim)), &["FAIL", "zk-1 is down"]);
+}
+
+#[test]
+fn ignored_timeouts_and_invalid_arguments_fail_the_test() {
+    type Call = fn(&mut Sim);
+    let calls: [(Call, &str); 5] = [
+        (|sim| drop(sim.run_until("zk-1 is down")), "within 5s\nzookeeper   leader with a quorum"),
+        (|sim| drop(sim.run_for(secs(21))), "the scenario ended before 21s"),
+        (|sim| drop(sim.run_until("zk-5 is down")), "no node `zk-5`"),
+        (|sim| drop(sim.kill("zk-5")), "no node `zk-5`"),
+        (|sim| drop(sim.kill("explode(zk-1)")), "`explode(…)`"),
+    ];
+    for (call, expected) in calls {
+        let mut sim = started(ensemble());
+        sim.set_timeout(secs(5));
+        call(&mut sim);
+        assert_has(&panic_of(|| drop(sim)), &[expected, file!()]);
+    }
 }

@@ -1,8 +1,13 @@
 //! Uses the library as tests in other crates do.
 
 mod builder;
+#[cfg(feature = "guests")]
 mod documented;
 mod files;
+#[cfg(feature = "guests")]
+mod guest_clients;
+#[cfg(feature = "guests")]
+mod guest_io;
 #[cfg(feature = "guests")]
 mod guests;
 mod holds;

@@ -83,7 +83,7 @@ fn misconfigured_brokers_behave_like_real_kafka() {
     for (directory, duration, expected) in cases {
         // With seed 1, two brokers register at the same time and do not see each other's address.
         let seed = if directory == "wurstmeister-one-address" { 2 } else { 1 };
-        let runs = just_started(duration).on(file(directory).as_str()).seed(seed).run();
+        let runs = just_started(duration).on(file(directory).as_str()).seed(seed).run_unchecked();
         let run = runs.expect("the scenario runs").remove(0);
         assert_eq!(run.verdict, Verdict::Fail, "{directory}: the cluster is misconfigured");
         assert_eq!(brokers(&run), expected, "{directory}");
@@ -326,7 +326,7 @@ proptest! {
         let text = format!("{}{new}{}", &text[..at], &text[at + length..]);
         let source = Source { name: "docker-compose.yml".to_owned(), text };
         if let Ok(cluster) = import_sources(&[source]) {
-            let runs = just_started("4s").on(cluster).run();
+            let runs = just_started("4s").on(cluster).run_unchecked();
             let violations = runs.iter().flatten().flat_map(|run| &run.violations);
             let panics: Vec<_> = violations.filter(|violation| violation.invariant == "panic").collect();
             prop_assert!(panics.is_empty(), "{panics:?}");

@@ -97,8 +97,10 @@ fn errors_show_the_line_of_the_call() {
 
 #[test]
 fn errors_in_generated_scenarios_show_no_rust_line() {
-    let error =
-        Builder::new("generated").step(kill("leader(")).build().expect_err("a syntax error");
+    let error = scenario::Scenario::try_from(
+        scenario::build::Builder::new("generated").step(kill("leader(")),
+    )
+    .expect_err("a syntax error");
     assert!(!error.to_string().contains("-->"), "{error}");
 }
 
@@ -132,7 +134,8 @@ fn the_cluster_state_rejects_unknown_names() -> Result<(), ScenarioError> {
 fn a_summary_is_short_and_independent_of_the_seed() -> Result<(), ScenarioError> {
     let down = down();
     let builder = orders().step(&down).expect(finally(has_quorum()));
-    let runs = builder.expect(finally(victims(&down).is_up())).build()?.seeds(1..=2).run()?;
+    let runs =
+        builder.expect(finally(victims(&down).is_up())).build()?.seeds(1..=2).run_unchecked()?;
     assert!(runs.iter().all(|run| run.summary() == runs[0].summary()));
     insta::assert_snapshot!(runs[0].summary(), @"
     FAIL

@@ -25,6 +25,7 @@ mod clients;
 mod cluster;
 mod expectations;
 mod expressions;
+mod random_faults;
 mod steps;
 mod support;
 mod verbs;
@@ -45,11 +46,13 @@ pub use expectations::{
 pub use expressions::*;
 pub use kafka_client::GroupProtocol;
 pub use kafka_wire::Api;
+pub use random_faults::{RandomFaults, random_faults};
 pub use steps::{Request, Step, kind, request};
 pub use verbs::*;
 
 pub use crate::application::IdLocation;
 pub use crate::application_io::{CallAction, CallFault, Sample};
+pub use crate::chaos::ChaosFault;
 pub use crate::client::Acks;
 pub use crate::client::GivesUp;
 pub use crate::cluster_section::ServerLists;
@@ -133,7 +136,7 @@ impl Builder {
         })
     }
 
-    /// Declares a guest program, so that steps can name it; see `Scenario::guest`.
+    /// Declares a guest program, so that steps can name it.
     pub fn guest(mut self, name: &str) -> Self {
         self.scenario.guests.push(name.to_owned().into());
         self

@@ -14,7 +14,9 @@ use crate::topic::MIN_INSYNC;
 pub(super) fn check(lint: &LintContext<'_>) {
     check_topics_not_yet_created(lint);
     for reference in lint.references {
+        // Guests have coverage points of their own.
         if reference.kind == ReferenceKind::CoveragePoint
+            && lint.scenario.guests.is_empty()
             && !COVERAGE_POINTS.contains(&reference.name.as_str())
         {
             let report = lint.cx.warn(

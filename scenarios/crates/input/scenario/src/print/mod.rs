@@ -20,7 +20,10 @@ impl Scenario {
         top_level.optional("seed", self.seed);
         top_level.optional("fingerprint", self.fingerprint.as_ref());
 
-        let mut sections = vec![("[cluster]", cluster_section::write(&self.cluster_section))];
+        let mut sections = Vec::new();
+        if !self.has_only_guests() {
+            sections.push(("[cluster]", cluster_section::write(&self.cluster_section)));
+        }
         if !self.hosts.is_empty() {
             sections.push(("[hosts]", cluster_section::write_node_lists(&self.hosts)));
         }

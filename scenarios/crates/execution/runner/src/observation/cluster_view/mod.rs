@@ -396,7 +396,7 @@ impl ClusterQuery for ClusterView<'_> {
         if self.plan.is_kraft {
             return u64::try_from(self.state().raft.epoch().0).unwrap_or(0);
         }
-        let committed = &self.state().ensembles[self.main_ensemble()];
+        let Some(committed) = self.state().ensembles.get(self.main_ensemble()) else { return 0 };
         committed.established_leaders.keys().next_back().map_or(0, |epoch| u64::from(epoch.0))
     }
 
@@ -555,6 +555,15 @@ impl KafkaQuery for ClusterView<'_> {
     }
 
     fn group_metric(&self, group: &str, metric: GroupMetric) -> Option<u64> {
+        // These totals come from the events of the members, which guests do not report.
+        if matches!(
+            metric,
+            GroupMetric::Redelivered | GroupMetric::Skipped | GroupMetric::RejectedCommits
+        ) && !self.plan.guests.is_empty()
+            && self.plan.clients.iter().all(|client| client.work.group() != Some(group))
+        {
+            return None;
+        }
         let value = self.kafka().group_metric(group, metric)?;
         if metric != GroupMetric::Members || self.actual.is_none() {
             return Some(value);

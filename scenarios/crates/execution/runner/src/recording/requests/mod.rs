@@ -176,6 +176,10 @@ impl RequestRecorder {
             Some((node, _)) => Some(node),
             None => only_node_at(key.node, address, deployment),
         };
+        // Guests have their own protocols, and an unknown server of a guest may be another guest.
+        if deployment.guests.contains(&server.unwrap_or(key.node)) {
+            return;
+        }
         let is_zookeeper = server.is_some_and(|node| deployment.servers.contains(&node));
         let connection = Connection {
             server: server.map_or(&**address, |node| world.name_of(node)).to_owned(),

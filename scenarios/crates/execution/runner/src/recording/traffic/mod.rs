@@ -222,7 +222,7 @@ impl TrafficRecorder {
     }
 
     /// Starts to decode a connection. Returns the server and the name of its listener, or `None` if
-    /// no listener is known at the address.
+    /// no listener of the cluster is known at the address.
     fn add_connection(
         &mut self,
         client: ConnectionEnd,
@@ -233,6 +233,9 @@ impl TrafficRecorder {
         let key = (node, address.clone());
         let found = deployment.world.listener_at(node, address);
         let (server, listener) = found.or_else(|| self.listeners.get(&key).copied())?;
+        if deployment.guests.contains(&server) {
+            return None;
+        }
         self.listeners.insert(key, (server, listener));
 
         let decoder = if deployment.servers.contains(&server) {

@@ -1,0 +1,277 @@
+//! Random faults for a scenario with guests.
+//!
+//! The guests' code knows the scenario's `duration`, so that stays. Faults occur in its first half,
+//! and all of them are repaired. Any number of guests may fail together, but only one node of the
+//! cluster at a time, so that the cluster keeps the guarantees on which the guests rely.
+
+use cluster::Cluster;
+use machine::{Duration, Rng, SortedSet};
+use scenario::build::{
+    Builder, Step, full_disk, kill, lying_fsync, partition, pause, power_loss, start,
+};
+use scenario::chaos::{ChaosFault, ChaosSection};
+use scenario::selector::Selector;
+use scenario::{Scenario, ScenarioError, ScenarioNames};
+
+use super::faults::FaultGenerator;
+use super::property::RunRequirements;
+use super::{
+    FIRST_FAULT_AT, HEALED, RESTARTED, Swarm, relax_invariants, repeat_after, restarts_in, stream,
+    subset,
+};
+
+/// The faults that every program meets in production, and that make no file operation fail.
+const DEFAULT_FAULTS: [ChaosFault; 11] = {
+    use ChaosFault::*;
+    [
+        Kill,
+        Stop,
+        PowerLoss,
+        Pause,
+        Isolate,
+        Partition,
+        OneWayPartition,
+        PacketLoss,
+        Latency,
+        SlowFsync,
+        StallDisk,
+    ]
+};
+/// The other faults that apply to a guest.
+const OPTIONAL_FAULTS: [ChaosFault; 10] = {
+    use ChaosFault::*;
+    [
+        FullDisk,
+        FailDisk,
+        SlowDisk,
+        LyingFsync,
+        LoseRenames,
+        Wipe,
+        ClockJump,
+        ClockDrift,
+        CorruptPacket,
+        ServiceTime,
+    ]
+};
+const FAULTS_MAX: u64 = 10;
+
+/// One fault on one or more nodes.
+struct GuestFault {
+    kind: ChaosFault,
+    nodes: Vec<String>,
+    at: Duration,
+    lasts: Duration,
+}
+
+pub(super) fn generate(
+    base: &Scenario,
+    mut section: ChaosSection,
+    property: &RunRequirements,
+    cluster: &Cluster,
+    seed: u64,
+) -> Result<Builder, ScenarioError> {
+    let declared = Scenario { seed: Some(seed), fingerprint: None, ..base.without_timeline() };
+    let base = &*declared.with_members();
+    let names = ScenarioNames::new(base, cluster);
+    if section.faults.is_empty() {
+        section.faults = DEFAULT_FAULTS.to_vec();
+    }
+    let space = FaultSpace::new(base.duration.value, &section, &names)?;
+    let faults = space.choose(&mut stream(seed, "guests"));
+
+    let mut swarm = Swarm::new(base, &section, &names, seed);
+    // Only the faults of the cluster's own nodes can excuse a loss of records.
+    let of_cluster = faults.iter().filter(|fault| !names.guests.contains(&fault.nodes[0]));
+    swarm.faults = of_cluster.map(|fault| fault.kind).collect();
+    let generator = FaultGenerator::new(&swarm, &names, cluster, &base.clients, space.healed_at);
+
+    let mut scenario = Builder::from(declared.clone())
+        .description(&format!("Random faults generated from seed {seed}."));
+    for (number, fault) in faults.iter().enumerate() {
+        let steps = fault.steps(number, &generator, &names);
+        scenario = scenario.steps(steps.into_iter().map(|step| step.best_effort(true)));
+    }
+    // A fault can make a server exit, and overlapping faults can leave a guest down.
+    let restart =
+        start(Selector::nodes(names.cluster_nodes().chain(&space.guests))).best_effort(true);
+    scenario = scenario.step(restart.clone().id(HEALED).at(space.healed_at));
+    let restarts = restarts_in(space.healed_at).saturating_sub(1);
+    if restarts > 1 {
+        scenario = scenario.step(repeat_after(HEALED, restart.id(RESTARTED[0]), restarts));
+    }
+    let scenario = property.add_to(scenario.try_into()?, HEALED, space.healed_at, &[]);
+    Ok(relax_invariants(scenario.duration(base.duration.value), base, &swarm))
+}
+
+/// The limits within which each seed chooses its faults.
+struct FaultSpace<'a> {
+    section: &'a ChaosSection,
+    kinds: Vec<ChaosFault>,
+    guests: Vec<String>,
+    cluster_nodes: Vec<String>,
+    first_at: Duration,
+    healed_at: Duration,
+}
+
+impl<'a> FaultSpace<'a> {
+    fn new(
+        duration: Duration,
+        section: &'a ChaosSection,
+        names: &ScenarioNames,
+    ) -> Result<Self, ScenarioError> {
+        let supported = [&DEFAULT_FAULTS[..], &OPTIONAL_FAULTS].concat();
+        if let Some(fault) = section.faults.iter().find(|fault| !supported.contains(fault)) {
+            let keywords = Vec::from_iter(supported.iter().map(|fault| fault.keyword()));
+            let message = format!("`{}` is not a random fault for guests", fault.keyword());
+            return Err(invalid(&message, &format!("use {}", keywords.join(", "))));
+        }
+        if section.domain.is_some() {
+            return Err(invalid("guests have no `failure-domain`", "use `nodes` and `at-once`"));
+        }
+
+        let selected = section.nodes.as_ref().and_then(|nodes| names.static_nodes(nodes));
+        let selected = selected.unwrap_or_else(|| names.all());
+        let mut guests = names.guests.clone();
+        guests.retain(|node| selected.contains(node));
+        let mut cluster_nodes = Vec::from_iter(names.cluster_nodes().cloned());
+        let mut kinds = section.faults.clone();
+        if names.guests.len() + cluster_nodes.len() == 1 {
+            kinds.retain(|kind| !needs_peer(*kind));
+        }
+        cluster_nodes.retain(|node| selected.contains(node));
+        if guests.is_empty() && cluster_nodes.is_empty() || kinds.is_empty() {
+            return Err(invalid("random faults have no target", "add a guest server or a cluster"));
+        }
+
+        // With brokers, the guests only start once the topics exist.
+        let first_at =
+            if names.brokers.is_empty() { Duration::from_millis(1) } else { FIRST_FAULT_AT };
+        let shortest = first_at.saturating_mul(3).max(Duration::from_millis(100));
+        if duration < shortest {
+            let help = format!("use a `duration` of at least {shortest}");
+            return Err(invalid("the scenario is too short for random faults", &help));
+        }
+        let healed_at = Duration::from_millis(duration.as_millis() / 2);
+        Ok(Self { section, kinds, guests, cluster_nodes, first_at, healed_at })
+    }
+
+    /// The faults of one run, ordered by time.
+    fn choose(&self, rng: &mut Rng) -> Vec<GuestFault> {
+        let kinds = subset(rng, &self.kinds);
+        // Some seeds crowd their faults together at the start.
+        let period = scaled_down(self.healed_at.saturating_sub(self.first_at), 4, rng);
+
+        let mut faults: Vec<GuestFault> = Vec::new();
+        for _ in 0..rng.between(1, FAULTS_MAX) {
+            let at = self.first_at + Duration::from_millis(rng.below(period.as_millis()));
+            let room = self.healed_at.saturating_sub(at);
+            let longest = scaled_down(self.section.lasts.unwrap_or(room).min(room), 2, rng);
+            let lasts = Duration::from_millis(rng.between(1, longest.as_millis()));
+            let kind = *rng.choose(&kinds).expect("a subset is not empty");
+            let fault = GuestFault { kind, nodes: self.choose_nodes(kind, rng), at, lasts };
+            if self.allows(&fault, &faults) {
+                faults.push(fault);
+            }
+        }
+        faults.sort_by_key(|fault| fault.at);
+        faults
+    }
+
+    fn choose_nodes(&self, kind: ChaosFault, rng: &mut Rng) -> Vec<String> {
+        use ChaosFault::{Kill, Partition, Pause, PowerLoss};
+        let hits_cluster = self.guests.is_empty()
+            || !self.cluster_nodes.is_empty() && rng.random_ratio(1, 3) && !kind.destroys_data();
+        let mut nodes = if hits_cluster { self.cluster_nodes.clone() } else { self.guests.clone() };
+        rng.shuffle(&mut nodes);
+
+        let mut count = 1;
+        if !hits_cluster
+            && matches!(kind, Kill | Partition | Pause | PowerLoss)
+            && rng.random_ratio(1, 2)
+        {
+            count = rng.between(1, self.at_once().min(nodes.len()) as u64) as usize;
+        }
+        nodes.truncate(count);
+        nodes.sort();
+        nodes
+    }
+
+    fn at_once(&self) -> usize {
+        self.section.at_once.map_or(usize::MAX, |limit| limit.max(1) as usize)
+    }
+
+    fn allows(&self, new: &GuestFault, chosen: &[GuestFault]) -> bool {
+        let mut faulty = SortedSet::from_iter(&new.nodes);
+        for old in chosen {
+            if old.at <= new.at + new.lasts && new.at <= old.at + old.lasts {
+                faulty.extend(&old.nodes);
+            }
+            // Kafka does not sync records, so a second power loss could lose acknowledged ones.
+            if self.is_cluster_power_loss(old) && self.is_cluster_power_loss(new) {
+                return false;
+            }
+        }
+        let of_cluster = faulty.iter().filter(|node| self.cluster_nodes.contains(node));
+        faulty.len() <= self.at_once() && of_cluster.count() <= 1
+    }
+
+    fn is_cluster_power_loss(&self, fault: &GuestFault) -> bool {
+        fault.kind == ChaosFault::PowerLoss && self.cluster_nodes.contains(&fault.nodes[0])
+    }
+}
+
+impl GuestFault {
+    fn steps(
+        &self,
+        number: usize,
+        generator: &FaultGenerator<'_>,
+        names: &ScenarioNames,
+    ) -> Vec<Step> {
+        let Self { kind, at, lasts, .. } = *self;
+        let nodes = Selector::nodes(&self.nodes);
+        let mut others = Vec::from_iter(&names.guests);
+        others.retain(|guest| !self.nodes.contains(guest));
+        let is_group = self.nodes.len() > 1;
+
+        let step = match kind {
+            ChaosFault::Kill => kill(nodes),
+            ChaosFault::Pause => pause(nodes),
+            // The generator leaves some free space, which a guest with small files never exhausts.
+            ChaosFault::FullDisk if number.is_multiple_of(2) => full_disk(nodes, 0),
+            // Only a power loss reveals that a sync has not worked.
+            ChaosFault::LyingFsync => {
+                let half = lasts.divided_by(2);
+                let loss = power_loss(nodes.clone()).at(at + half).lasting(half);
+                return vec![lying_fsync(nodes).at(at).lasting(lasts), loss];
+            }
+            // The generator may add a torn write, after which a ZooKeeper server may not start.
+            ChaosFault::PowerLoss if is_group || !names.guests.contains(&self.nodes[0]) => {
+                power_loss(nodes)
+            }
+            ChaosFault::Partition if is_group && !others.is_empty() => {
+                partition(nodes, Selector::nodes(others))
+            }
+            _ => return generator.steps(number, kind, &self.nodes[0], &[], at, lasts),
+        };
+        vec![step.at(at).lasting(lasts)]
+    }
+}
+
+/// Quarters a span with a probability of one in `odds`, repeatedly, because the time scale of the
+/// guests is unknown. The result is at least 1 ms.
+fn scaled_down(span: Duration, odds: u64, rng: &mut Rng) -> Duration {
+    let mut millis = span.as_millis();
+    while rng.random_ratio(1, odds) {
+        millis /= 4;
+    }
+    Duration::from_millis(millis.max(1))
+}
+
+fn needs_peer(kind: ChaosFault) -> bool {
+    use ChaosFault::*;
+    matches!(kind, Isolate | Partition | OneWayPartition | PacketLoss | Latency | CorruptPacket)
+}
+
+fn invalid(message: &str, help: &str) -> ScenarioError {
+    ScenarioError::in_file("[chaos]", message).with_help(help)
+}

@@ -1,0 +1,116 @@
+//! One seed of a test: how to run it, and whether it repeats.
+
+use std::io::Write;
+use std::panic::Location;
+use std::path::PathBuf;
+
+use cluster::Cluster;
+use logging::Logger;
+use report::run::Run;
+use runner::interactive::InteractiveRun;
+use runner::{Engine, RunObserver, add_cluster_errors, on_new_thread};
+use scenario::plan::{Plan, make_plan};
+
+use crate::guest_code::Journal;
+use crate::seeds::SEED_VARIABLE;
+
+#[derive(Clone)]
+pub(crate) struct TestCase {
+    /// With `is_chaos`, the scenario that was generated for the seed.
+    pub scenario: scenario::Scenario,
+    pub is_chaos: bool,
+    pub cluster: Cluster,
+    /// The files that were passed to `Scenario::on`.
+    pub cluster_files: Vec<PathBuf>,
+    pub engine: Engine,
+    pub seed: u64,
+    /// The test's call that a failure is reported for.
+    pub caller: &'static Location<'static>,
+    /// The command that runs the case outside the test, if there is one.
+    pub shell_command: Option<String>,
+    pub logger: Option<Logger>,
+}
+
+/// The name of the running test, which the test harness gives to its thread.
+pub(crate) fn test_name() -> Option<String> {
+    std::thread::current().name().filter(|name| *name != "main").map(str::to_owned)
+}
+
+/// Says that the test checks less than it asks for. The test harness would hide `eprintln!` if the
+/// test passes.
+pub(crate) fn warn(text: &str) {
+    let test = test_name().map(|name| format!("{name}: ")).unwrap_or_default();
+    let _ = writeln!(std::io::stderr(), "warning: {test}{text}");
+}
+
+impl TestCase {
+    pub fn plan(&self) -> Plan {
+        make_plan(&self.scenario, &self.cluster, self.seed)
+    }
+
+    pub fn has_guests(&self) -> bool {
+        matches!(self.engine, Engine::WithGuests(_))
+    }
+
+    /// The command that reruns the current test with this seed.
+    pub fn test_command(&self) -> String {
+        let test = test_name().map(|name| format!(" {name}")).unwrap_or_default();
+        format!("{SEED_VARIABLE}={} cargo test{test}", self.seed)
+    }
+
+    /// The same case for further runs, whose log lines would only be duplicates.
+    pub fn without_log(&self) -> Self {
+        Self { logger: None, ..self.clone() }
+    }
+
+    fn observer(&self) -> RunObserver<'static> {
+        RunObserver {
+            reproduce_command: self.test_command(),
+            stops_at_memory_limit: true,
+            logger: self.logger.clone(),
+            ..RunObserver::default()
+        }
+    }
+
+    pub fn start(&self) -> InteractiveRun {
+        InteractiveRun::on_engine(&self.engine, self.plan(), &self.cluster, self.observer())
+    }
+
+    /// Runs the case on this thread, which must come from [`on_new_thread`].
+    pub fn run(&self) -> Run {
+        self.run_with(self.observer())
+    }
+
+    /// Runs the case, and records what the HTML report shows.
+    pub fn run_for_report(&self) -> Run {
+        on_new_thread(|| self.run_with(self.observer().with_report(&self.plan())))
+    }
+
+    fn run_with(&self, mut observer: RunObserver<'_>) -> Run {
+        let mut run = self.engine.run(&self.plan(), &self.cluster, &mut observer);
+        add_cluster_errors(&mut run, &self.cluster);
+        run
+    }
+}
+
+/// Describes where two runs of one seed differ, if they do.
+pub(crate) fn divergence(first: (&Run, &Journal), second: (&Run, &Journal)) -> Option<String> {
+    let difference = match first.1.first_difference(second.1) {
+        Some([once, again]) => {
+            format!("Two runs first differ here:\n  first   {once}\n  second  {again}")
+        }
+        None if first.0.fingerprint != second.0.fingerprint => {
+            "Two runs have different fingerprints.".to_owned()
+        }
+        None => return None,
+    };
+    Some(format!(
+        "This seed does not repeat. {difference}\n\
+         Before that, a guest used something that the seed does not control. Look for:\n  \
+         - a random number generator other than `guest::rand`, also in a library\n  \
+         - state that outlives a run, in a `static` or a captured `Arc`; use `guest::shared`\n  \
+         - a lazy `static` with a hash map, which shifts the order of later ones; initialise it \
+         in the test\n  \
+         - real files or sockets, pointer addresses, task ids, or `futures::select!`\n"
+    ))
+}

@@ -1,0 +1,492 @@
+//! TCP sockets on the simulated network, with the names and signatures of `tokio::net`.
+//!
+//! A guest's host name is its own name. Unlike on Linux, a host accepts any amount of data that its
+//! tasks have not read yet, so only a slow or broken link or a paused peer blocks a writer. UDP and
+//! Unix sockets are not simulated.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::future::poll_fn;
+use std::io::{self, ErrorKind};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::pin::Pin;
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, Waker};
+
+use bytes::{Buf, Bytes};
+
+use machine::{CloseReason, Conn, Input, ListenError, Peer};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use crate::journal::{self, Payload};
+use crate::process::{GuestContext, ProcessId};
+use crate::state::RunState;
+
+/// The maximum number of bytes that a single write accepts.
+const WRITE_MAX: usize = 64 * 1024;
+/// The start of Linux's `ip_local_port_range`.
+const FIRST_EPHEMERAL_PORT: u16 = 32_768;
+
+/// An address: `"host:port"`, `(host, port)` or a [`SocketAddr`].
+pub trait ToSocketAddrs {
+    /// The address as `host:port`.
+    fn to_address(&self) -> String;
+}
+
+macro_rules! addresses {
+    (whole: $($whole:ty),*; hosts: $($host:ty),*) => {
+        $(impl ToSocketAddrs for $whole {
+            fn to_address(&self) -> String {
+                self.to_string()
+            }
+        })*
+        $(impl ToSocketAddrs for ($host, u16) {
+            fn to_address(&self) -> String {
+                format!("{}:{}", self.0, self.1)
+            }
+        })*
+    };
+}
+
+addresses!(whole: str, String, SocketAddr, SocketAddrV4; hosts: &str, String, IpAddr, Ipv4Addr);
+
+impl<T: ToSocketAddrs + ?Sized> ToSocketAddrs for &T {
+    fn to_address(&self) -> String {
+        (**self).to_address()
+    }
+}
+
+/// Resolves the name of a guest. The nodes of the cluster can only be reached by name.
+///
+/// # Errors
+/// The host is neither a guest nor an IP address, or the port is missing.
+pub async fn lookup_host(address: impl ToSocketAddrs) -> io::Result<std::iter::Once<SocketAddr>> {
+    Ok(std::iter::once(resolve(&address.to_address())?))
+}
+
+fn resolve(address: &str) -> io::Result<SocketAddr> {
+    let parts = address.rsplit_once(':').map(|(host, port)| (host, port.parse()));
+    let Some((host, Ok(port))) = parts else {
+        let message = format!("`{address}` is not of the form `host:port`");
+        return Err(io::Error::new(ErrorKind::InvalidInput, message));
+    };
+    let guest = RunState::with(|run| {
+        run.setup.nodes.iter().find(|guest| guest.name == host).map(|guest| guest.ip)
+    });
+    let ip = match guest {
+        Some(ip) => ip.into(),
+        None if host == "localhost" => Ipv4Addr::LOCALHOST.into(),
+        None => host
+            .trim_matches(['[', ']'])
+            .parse()
+            .map_err(|_| io_error(CloseReason::UnknownHost, address))?,
+    };
+    Ok(SocketAddr::new(ip, port))
+}
+
+fn ephemeral_port(socket: u64) -> u16 {
+    FIRST_EPHEMERAL_PORT | socket as u16
+}
+
+fn io_error(reason: CloseReason, peer: &str) -> io::Error {
+    let kind = match reason {
+        CloseReason::Refused => ErrorKind::ConnectionRefused,
+        CloseReason::TimedOut => ErrorKind::TimedOut,
+        CloseReason::Reset => ErrorKind::ConnectionReset,
+        CloseReason::EndOfStream => ErrorKind::BrokenPipe,
+        CloseReason::UnknownHost => {
+            return io::Error::new(ErrorKind::NotFound, format!("unknown host ({peer})"));
+        }
+    };
+    io::Error::new(kind, format!("{kind} ({peer})"))
+}
+
+/// The sockets of one process.
+#[derive(Default)]
+pub(crate) struct Sockets {
+    last_id: u64,
+    listeners: BTreeMap<u64, ListenerState>,
+    streams: BTreeMap<u64, StreamState>,
+    stream_ids: BTreeMap<Conn, u64>,
+}
+
+struct ListenerState {
+    name: &'static str,
+    /// The ids of the streams that have not been accepted yet.
+    backlog: VecDeque<u64>,
+    waiters: Vec<Waker>,
+}
+
+#[derive(Default)]
+struct StreamState {
+    /// `None` until the node has started to connect.
+    conn: Option<Conn>,
+    peer: String,
+    is_established: bool,
+    closed: Option<CloseReason>,
+    has_peer_shut_down: bool,
+    has_shut_down: bool,
+    incoming: VecDeque<Bytes>,
+    /// Bytes written by a task and not yet sent by the node.
+    unsent_bytes: usize,
+    /// Whether the connection's send buffer is full.
+    is_full: bool,
+    reader: Option<Waker>,
+    writer: Option<Waker>,
+}
+
+impl Sockets {
+    fn next_id(&mut self) -> u64 {
+        self.last_id += 1;
+        self.last_id
+    }
+
+    fn stream(&mut self, id: u64) -> &mut StreamState {
+        self.streams.get_mut(&id).expect("closing is the last request for a stream")
+    }
+
+    pub fn handle(&mut self, conn: Conn, input: Input, cx: &mut GuestContext<'_>) {
+        if let Input::Opened { peer: Peer::Accepted { listener, from }, .. } = input {
+            return self.accepted(conn, listener, &from, cx);
+        }
+        let Some(&id) = self.stream_ids.get(&conn) else { return };
+        let stream = self.stream(id);
+        match input {
+            Input::Opened { .. } => stream.is_established = true,
+            Input::Received { bytes, .. } if bytes.is_empty() => stream.has_peer_shut_down = true,
+            Input::Received { bytes, .. } => stream.incoming.push_back(bytes),
+            Input::Drained { .. } => stream.is_full = false,
+            Input::Closed { reason, .. } => stream.closed = Some(reason),
+            _ => unreachable!("the input belongs to a connection"),
+        }
+        wake(&mut stream.reader);
+        wake(&mut stream.writer);
+    }
+
+    fn accepted(&mut self, conn: Conn, name: &str, from: &str, cx: &mut GuestContext<'_>) {
+        let id = self.next_id();
+        // The listener may have been closed since its host completed the handshake.
+        let listener = self.listeners.values_mut().find(|listener| listener.name == name);
+        let Some(listener) = listener else { return cx.abort(conn) };
+        listener.backlog.push_back(id);
+        listener.waiters.drain(..).for_each(Waker::wake);
+
+        let peer = format!("{from}:{}", ephemeral_port(id));
+        let stream =
+            StreamState { conn: Some(conn), peer, is_established: true, ..StreamState::default() };
+        self.streams.insert(id, stream);
+        self.stream_ids.insert(conn, id);
+    }
+
+    fn remove_stream(&mut self, id: u64) -> StreamState {
+        let stream = self.streams.remove(&id).expect("a stream is closed once");
+        self.stream_ids.remove(&stream.conn());
+        stream
+    }
+}
+
+impl StreamState {
+    fn conn(&self) -> Conn {
+        self.conn.expect("connecting is the first request for a stream")
+    }
+}
+
+fn wake(waker: &mut Option<Waker>) {
+    if let Some(waker) = waker.take() {
+        waker.wake();
+    }
+}
+
+fn wait<R>(waker: &mut Option<Waker>, cx: &Context<'_>) -> Poll<R> {
+    *waker = Some(cx.waker().clone());
+    Poll::Pending
+}
+
+/// The world names listeners with static strings. Each distinct address is leaked once.
+fn listener_name(address: SocketAddr) -> &'static str {
+    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    let mut names = NAMES.lock().expect("nothing panics under this lock");
+    let address = address.to_string();
+    let name = names.get(address.as_str()).copied().unwrap_or_else(|| address.leak());
+    names.insert(name);
+    name
+}
+
+/// A listening socket. Dropping it resets the connections that it has not accepted.
+#[derive(Debug)]
+pub struct TcpListener {
+    process: ProcessId,
+    id: u64,
+    address: SocketAddr,
+}
+
+impl TcpListener {
+    /// Listens on an address of the calling guest, usually `0.0.0.0:PORT`. With port 0, a port is
+    /// chosen.
+    ///
+    /// # Errors
+    /// The port is in use, or the address belongs to another host.
+    pub async fn bind(address: impl ToSocketAddrs) -> io::Result<Self> {
+        let process = ProcessId::current();
+        let id = process.with(|process| process.sockets.next_id());
+        let mut address = resolve(&address.to_address())?;
+        if address.port() == 0 {
+            address.set_port(ephemeral_port(id));
+        }
+        // The listener exists before the first `await`, so that cancelling this call closes it.
+        let listener = Self { process, id, address };
+        let name = listener_name(address);
+        let bound = process.call(move |process, cx| {
+            journal::add(&process.guest, format_args!("listens on {name}"));
+            cx.listen(name, name)?;
+            let state = ListenerState { name, backlog: VecDeque::new(), waiters: Vec::new() };
+            process.sockets.listeners.insert(id, state);
+            Ok(())
+        });
+        match bound.await {
+            Ok(()) => Ok(listener),
+            Err(ListenError::AddressInUse) => Err(ErrorKind::AddrInUse.into()),
+            Err(ListenError::AddressNotAvailable) => Err(ErrorKind::AddrNotAvailable.into()),
+        }
+    }
+
+    /// Waits for a connection, and returns it with the peer's address. This is cancel safe.
+    pub async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
+        poll_fn(|cx| self.poll_accept(cx)).await
+    }
+
+    /// Like [`Self::accept`], for hand-written futures and streams.
+    pub fn poll_accept(&self, cx: &mut Context<'_>) -> Poll<io::Result<(TcpStream, SocketAddr)>> {
+        let id = self.process.with(|process| {
+            let state = process.sockets.listeners.get_mut(&self.id).expect("binding succeeded");
+            let is_waiting = state.waiters.iter().any(|waiter| waiter.will_wake(cx.waker()));
+            if state.backlog.is_empty() && !is_waiting {
+                state.waiters.push(cx.waker().clone());
+            }
+            state.backlog.pop_front()
+        });
+        let Some(id) = id else { return Poll::Pending };
+        let stream = TcpStream { process: self.process, id };
+        Poll::Ready(stream.peer_addr().map(|peer| (stream, peer)))
+    }
+
+    /// The address that the listener is bound to.
+    pub fn local_addr(&self) -> io::Result<SocketAddr> {
+        Ok(self.address)
+    }
+}
+
+impl Drop for TcpListener {
+    fn drop(&mut self) {
+        let id = self.id;
+        self.process.request(move |process, cx| {
+            let Some(state) = process.sockets.listeners.remove(&id) else { return };
+            cx.close_listener(state.name);
+            for stream in state.backlog {
+                cx.abort(process.sockets.remove_stream(stream).conn());
+            }
+        });
+    }
+}
+
+/// A connection. As on Linux, dropping it with unread data resets it.
+#[derive(Debug)]
+pub struct TcpStream {
+    process: ProcessId,
+    id: u64,
+}
+
+impl TcpStream {
+    /// Connects to a guest or to a node of the cluster.
+    ///
+    /// # Errors
+    /// The host is unknown, the connection is refused, or there is no response within 127 s.
+    pub async fn connect(address: impl ToSocketAddrs) -> io::Result<Self> {
+        let process = ProcessId::current();
+        let state = StreamState { peer: address.to_address(), ..StreamState::default() };
+        let id = process.with(|process| {
+            journal::add(&process.guest, format_args!("connects to {}", state.peer));
+            let id = process.sockets.next_id();
+            process.sockets.streams.insert(id, state);
+            id
+        });
+        process.request(move |process, cx| {
+            let state = process.sockets.stream(id);
+            let conn = *state.conn.insert(cx.connect(&state.peer));
+            process.sockets.stream_ids.insert(conn, id);
+        });
+
+        let stream = Self { process, id };
+        poll_fn(|cx| {
+            stream.with(|state| match state.closed {
+                _ if state.is_established => Poll::Ready(Ok(())),
+                Some(reason) => Poll::Ready(Err(io_error(reason, &state.peer))),
+                None => wait(&mut state.reader, cx),
+            })
+        })
+        .await?;
+        Ok(stream)
+    }
+
+    /// The address of the peer.
+    ///
+    /// # Errors
+    /// The peer is a node of the cluster, which has a name but no IP address.
+    pub fn peer_addr(&self) -> io::Result<SocketAddr> {
+        self.with(|state| resolve(&state.peer))
+    }
+
+    /// Does nothing, because Nagle's algorithm is not simulated.
+    pub fn set_nodelay(&self, _nodelay: bool) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Borrows the stream twice, once for reading and once for writing.
+    pub fn split(&mut self) -> (tcp::ReadHalf<'_>, tcp::WriteHalf<'_>) {
+        (tcp::ReadHalf(self), tcp::WriteHalf(self))
+    }
+
+    /// Splits the stream into halves that can move to different tasks.
+    pub fn into_split(self) -> (tcp::OwnedReadHalf, tcp::OwnedWriteHalf) {
+        let stream = Arc::new(self);
+        (tcp::OwnedReadHalf(stream.clone()), tcp::OwnedWriteHalf(stream))
+    }
+
+    fn with<R>(&self, access: impl FnOnce(&mut StreamState) -> R) -> R {
+        self.process.with(|process| access(process.sockets.stream(self.id)))
+    }
+
+    fn poll_receive(&self, cx: &Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        self.with(|state| {
+            if state.incoming.is_empty() && !state.has_peer_shut_down {
+                return match state.closed {
+                    Some(CloseReason::EndOfStream) => Poll::Ready(Ok(())),
+                    Some(reason) => Poll::Ready(Err(io_error(reason, &state.peer))),
+                    None => wait(&mut state.reader, cx),
+                };
+            }
+            // One read returns everything that has arrived, regardless of how it was written.
+            while buffer.remaining() > 0
+                && let Some(bytes) = state.incoming.front_mut()
+            {
+                let len = bytes.len().min(buffer.remaining());
+                buffer.put_slice(&bytes[..len]);
+                bytes.advance(len);
+                state.incoming.pop_front_if(|bytes| bytes.is_empty());
+            }
+            Poll::Ready(Ok(()))
+        })
+    }
+
+    fn poll_send(&self, cx: &Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        let id = self.id;
+        let len = bytes.len().min(WRITE_MAX);
+        self.process.with(|process| {
+            let state = process.sockets.stream(id);
+            match state.closed {
+                _ if state.has_shut_down => return Poll::Ready(Err(ErrorKind::BrokenPipe.into())),
+                // The first write to a closed peer succeeds, and only provokes a reset.
+                Some(CloseReason::EndOfStream) => state.has_shut_down = true,
+                Some(reason) => return Poll::Ready(Err(io_error(reason, &state.peer))),
+                None if state.is_full || state.unsent_bytes > GuestContext::SEND_BUFFER_LIMIT => {
+                    return wait(&mut state.writer, cx);
+                }
+                None => {}
+            }
+
+            let bytes = Bytes::copy_from_slice(&bytes[..len]);
+            state.unsent_bytes += len;
+            let peer = &state.peer;
+            journal::add(&process.guest, format_args!("sends {} to {peer}", Payload(&bytes)));
+            process.request(move |process, cx| {
+                let state = process.sockets.stream(id);
+                cx.send(state.conn(), bytes);
+                state.unsent_bytes -= len;
+                state.is_full = cx.is_full(state.conn());
+                wake(&mut state.writer);
+            });
+            Poll::Ready(Ok(len))
+        })
+    }
+
+    fn send_fin(&self) {
+        let id = self.id;
+        self.process.request(move |process, cx| cx.shutdown(process.sockets.stream(id).conn()));
+    }
+}
+
+impl Drop for TcpStream {
+    fn drop(&mut self) {
+        let id = self.id;
+        self.process.request(move |process, cx| {
+            let state = process.sockets.remove_stream(id);
+            journal::add(&process.guest, format_args!("disconnects from {}", state.peer));
+            if state.incoming.is_empty() { cx.close(state.conn()) } else { cx.abort(state.conn()) }
+        });
+    }
+}
+
+/// The halves of a [`TcpStream`].
+pub mod tcp {
+    use super::{Arc, TcpStream};
+
+    /// The read half from [`TcpStream::split`].
+    #[derive(Debug)]
+    pub struct ReadHalf<'a>(pub(super) &'a TcpStream);
+
+    /// The write half from [`TcpStream::split`].
+    #[derive(Debug)]
+    pub struct WriteHalf<'a>(pub(super) &'a TcpStream);
+
+    /// The read half from [`TcpStream::into_split`].
+    #[derive(Debug)]
+    pub struct OwnedReadHalf(pub(super) Arc<TcpStream>);
+
+    /// The write half from [`TcpStream::into_split`]. Dropping it shuts down this direction.
+    #[derive(Debug)]
+    pub struct OwnedWriteHalf(pub(super) Arc<TcpStream>);
+
+    impl Drop for OwnedWriteHalf {
+        fn drop(&mut self) {
+            self.0.send_fin();
+        }
+    }
+}
+
+/// Implements tokio's traits for a reader and a writer. `field` leads from them to the stream.
+macro_rules! io_traits {
+    ($reader:ty, $writer:ty $(, $field:tt)?) => {
+        impl AsyncRead for $reader {
+            fn poll_read(
+                self: Pin<&mut Self>,
+                cx: &mut Context<'_>,
+                buffer: &mut ReadBuf<'_>,
+            ) -> Poll<io::Result<()>> {
+                self$(.$field)?.poll_receive(cx, buffer)
+            }
+        }
+
+        impl AsyncWrite for $writer {
+            fn poll_write(
+                self: Pin<&mut Self>,
+                cx: &mut Context<'_>,
+                bytes: &[u8],
+            ) -> Poll<io::Result<usize>> {
+                self$(.$field)?.poll_send(cx, bytes)
+            }
+
+            fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+                Poll::Ready(Ok(()))
+            }
+
+            fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+                self$(.$field)?.with(|state| state.has_shut_down = true);
+                self$(.$field)?.send_fin();
+                Poll::Ready(Ok(()))
+            }
+        }
+    };
+}
+
+io_traits!(TcpStream, TcpStream);
+io_traits!(tcp::ReadHalf<'_>, tcp::WriteHalf<'_>, 0);
+io_traits!(tcp::OwnedReadHalf, tcp::OwnedWriteHalf, 0);
