@@ -106,7 +106,7 @@ pub fn rehearse(
     let mut findings = Findings::default();
     preflight::check(request, &cluster, tool, &mut findings);
     if !options.has_persistent_storage {
-        findings.inconclusive.extend(cluster.unknown(&Fact::Platform).map(ToString::to_string));
+        preflight::review_platform(request, &cluster, &mut findings);
     }
     // A parallel deployment is a blocker, so the runs show the operation once that is fixed.
     let tool = if tool.restarts_all_at_once(request) { Tool::CpAnsibleRolling } else { tool };

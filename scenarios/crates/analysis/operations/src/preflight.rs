@@ -90,6 +90,23 @@ pub fn check(request: &PlanRequest, cluster: &Cluster, tool: Tool, findings: &mu
     }
 }
 
+/// Reports what the input leaves open about whether the nodes keep their data.
+pub fn review_platform(request: &PlanRequest, cluster: &Cluster, findings: &mut Findings) {
+    let platform = &cluster.platform;
+    if let Some(unknown) = cluster.unknown(&Fact::Platform) {
+        findings.inconclusive.push(unknown.to_string());
+    } else if request.is_rolling()
+        && platform.kind == PlatformKind::Machines
+        && platform.has_generated_addresses
+    {
+        findings.remarks.push(
+            "the verdict is for nodes that keep their data when they restart; if yours are \
+             containers, pass their Compose or Kubernetes files too"
+                .to_owned(),
+        );
+    }
+}
+
 /// A problem, and the nodes, topics or partitions that have it.
 type PossibleBlocker = (&'static str, Vec<String>);
 
@@ -344,9 +361,9 @@ fn review_upgrade(to: Version, cluster: &Cluster, tool: Tool, findings: &mut Fin
             "Kafka 4 does not start with metadata.version at level {level}. Raise it to 3.3 or \
              later with `kafka-features upgrade`"
         )),
-        None => findings.remarks.push(
+        None => findings.inconclusive.push(
             "Kafka 4 requires a metadata.version of 3.3 or later, which the input does not show; \
-             check it with `kafka-features describe`"
+             add a new snapshot"
                 .to_owned(),
         ),
     }

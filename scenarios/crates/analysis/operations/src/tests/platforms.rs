@@ -660,3 +660,24 @@ fn the_last_replica_outside_the_zone_of_the_quorum_must_stay_there() {
         plan(&source(&[("cluster.yaml", &text)]), &PlanRequest::Remove("kafka-3".to_owned()));
     assert_says(&report, Verdict::Inconclusive, &["brokers without a known zone"]);
 }
+
+#[test]
+fn prerequisites_are_neither_assumed_nor_invented() {
+    let problems = |lines: &str, request: &PlanRequest| {
+        let text = format!(
+            "rehearsal-snapshot: 2\nkafka-version: '3.9'\n{lines}\ncontrollers: [{{ id: 9 }}]\n\
+             brokers: [{{ id: 1 }}, {{ id: 2 }}, {{ id: 3 }}, {{ id: 4 }}]\n\
+             topics: [{{ name: t, partitions: [{{ leader: 1, replicas: [1], isr: [1] }}] }}]"
+        );
+        let findings = review(&source(&[("cluster.yaml", &text)]), request, Tool::Runbook);
+        findings.blockers.concat() + &findings.inconclusive.concat()
+    };
+    assert_eq!(problems("features: { metadata.version: 21 }", &upgrade("4.1")), "");
+    assert!(problems("", &upgrade("4.1")).contains("metadata.version"));
+
+    let remove = PlanRequest::Remove("kafka-4".to_owned());
+    assert_eq!(problems("", &remove), "");
+    assert!(problems("settings: { cordoned.log.dirs: '*' }", &remove).contains("cordoned"));
+    let wide_log = "settings: { transaction.state.log.replication.factor: 4 }";
+    assert!(problems(wide_log, &remove).contains("__transaction_state"));
+}

@@ -220,3 +220,130 @@ fn an_application_may_have_kafka_in_its_image_name() {
     assert!(has_unknown(with_port(8081), &Fact::Nodes));
     assert!(is_refused(with_port(9092), "F07"));
 }
+
+/// A snapshot of three brokers in three racks, and three controllers in the given zones.
+fn snapshot(lines: &str, [first, second, third]: [&str; 3]) -> String {
+    format!(
+        "rehearsal-snapshot: 2
+kafka-version: '3.9'
+{lines}
+brokers: [{{ id: 0, rack: a }}, {{ id: 1, rack: b }}, {{ id: 2, rack: c }}]
+controllers: [{{ id: 3, zone: {first} }}, {{ id: 4, zone: {second} }}, {{ id: 5, zone: {third} }}]
+"
+    )
+}
+
+#[test]
+fn a_snapshot_without_features_has_unknown_settings() {
+    for (features, expected) in [("features: null", true), ("features: {}", false)] {
+        let result = import(&[("cluster.yaml", &snapshot(features, ["a", "b", "c"]))]);
+        assert_eq!(has_unknown(result, &Fact::Settings), expected);
+    }
+}
+
+#[test]
+fn a_number_in_helms_notation_is_an_integer() {
+    let text = snapshot("settings: { min.insync.replicas: 2e+00 }", ["a", "b", "c"]);
+    assert_eq!(min_isr(import(&[("cluster.yaml", &text)])).as_deref(), Some("2"));
+}
+
+#[test]
+fn a_snapshot_replaces_unreadable_containers_but_not_their_storage() {
+    let files = compose(&format!("image: '{CONFLUENT}', command: ./own.sh, environment: *node"));
+    assert!(is_refused(import(&[("compose.yml", &files)]), "F07"));
+    let both = import(&[("compose.yml", &files), ("cluster.yaml", &snapshot("", ["a", "b", "c"]))]);
+    assert!(has_unknown(both, &Fact::Platform));
+}
+
+#[test]
+fn a_snapshot_of_another_cluster_is_a_conflict() {
+    let files = "services:
+  kafka:
+    image: apache/kafka:3.9.0
+    environment:
+      CLUSTER_ID: AAAAAAAAAAAAAAAAAAAABw
+      KAFKA_NODE_ID: 1
+      KAFKA_PROCESS_ROLES: broker,controller
+      KAFKA_LISTENERS: PLAINTEXT://kafka:9092,CONTROLLER://kafka:9093
+      KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
+      KAFKA_CONTROLLER_QUORUM_VOTERS: 1@kafka:9093
+";
+    for (id, expected) in [("AAAAAAAAAAAAAAAAAAAABw", false), ("AAAAAAAAAAAAAAAAAAAACA", true)] {
+        let running = format!(
+            "rehearsal-snapshot: 2\ncluster-id: {id}\nkafka-version: '3.9'\n\
+             brokers: [{{ id: 1 }}]\ncontrollers: [{{ id: 1 }}]\n"
+        );
+        let result = import(&[("compose.yml", files), ("cluster.yaml", &running)]);
+        assert_eq!(has_unknown(result, &Fact::Nodes), expected);
+    }
+}
+
+#[test]
+fn containers_and_inventory_aliases_are_not_separate_machines() {
+    let files = compose(&format!("image: '{CONFLUENT}', environment: *node"));
+    assert!(has_unknown(import(&[("compose.yml", &files)]), &Fact::Machines));
+
+    #[cfg(feature = "ansible")]
+    for (address, expected) in [("10.0.0.1", true), ("10.0.0.2", false)] {
+        let hosts = format!(
+            "[kafka_controller]\nq1\n[kafka_broker]\nk1 ansible_host=10.0.0.1\n\
+             k2 ansible_host={address}\n"
+        );
+        assert_eq!(has_unknown(import(&[("hosts.ini", &hosts)]), &Fact::Machines), expected);
+    }
+}
+
+#[test]
+fn only_a_rule_that_covers_all_controllers_gives_a_snapshot_their_zones() {
+    let zones_of_voters = |more: &str| {
+        let resources = format!(
+            "apiVersion: kafka.strimzi.io/v1beta2
+kind: Kafka
+metadata:
+  name: bus
+  annotations: {{ strimzi.io/kraft: enabled, strimzi.io/node-pools: enabled }}
+spec: {{ kafka: {{ version: 3.9.0, storage: {{ type: persistent-claim }} }} }}
+{}",
+            ["broker", "controller"].map(|role| spread_pool(role, more)).concat()
+        );
+        let files = [("bus.yaml", &*resources), ("cluster.yaml", &snapshot("", ["null"; 3]))];
+        let cluster = import(&files).expect("the import succeeds");
+        cluster.voters().iter().filter(|voter| cluster.zones.contains_key(**voter)).count()
+    };
+    assert_eq!(zones_of_voters(""), 3);
+    assert_eq!(zones_of_voters("matchLabelKeys: [strimzi.io/pod-name]"), 0);
+}
+
+/// A node pool whose pods avoid each other's zones. `more` is another line of that rule.
+fn spread_pool(role: &str, more: &str) -> String {
+    format!(
+        "---
+apiVersion: kafka.strimzi.io/v1beta2
+kind: KafkaNodePool
+metadata: {{ name: {role}, labels: {{ strimzi.io/cluster: bus }} }}
+spec:
+  replicas: 3
+  roles: [{role}]
+  template:
+    pod:
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: topology.kubernetes.io/zone
+              labelSelector: {{ matchLabels: {{ strimzi.io/pool-name: {role} }} }}
+              {more}
+"
+    )
+}
+
+#[test]
+fn too_few_brokers_are_reported_as_soon_as_all_of_them_start() {
+    let review = |environment: &str| {
+        let files = compose(&format!("image: '{CONFLUENT}', environment: {environment}"));
+        let cluster = import(&[("compose.yml", &files)]).expect("the import succeeds");
+        let is_reported = cluster.findings.iter().any(|finding| finding.rule.as_str() == "K14");
+        (cluster.errors().next().is_some(), is_reported)
+    };
+    assert_eq!(review("{ <<: *node, KAFKA_NUM_PARTITIONS: many }"), (true, false));
+    assert_eq!(review("*node"), (false, true));
+}
