@@ -22,6 +22,7 @@ fn library_fingerprints_match_the_snapshot() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn the_same_seed_gives_the_same_run_in_every_thread() {
     let run = || fingerprints(library_sample(), 2..=if is_thorough() { 3 } else { 2 });
     let threads = [std::thread::spawn(run), std::thread::spawn(run)];

@@ -134,6 +134,7 @@ fn a_group_that_cannot_commit_has_an_outage() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn random_faults_in_a_rust_test_keep_the_expectations() {
     for (acks, holds) in [("1", false), ("'all'", true)] {
         let producer = PRODUCER.replace("rate", &format!("acks = {acks}, rate"));

@@ -86,6 +86,7 @@ fn assert_none_held(run: &Run, is_changed: impl Fn(&report::run::Expectation) ->
 }
 
 #[test]
+#[ignore = "full suite"]
 fn negated_and_postponed_expectations_do_not_pass() {
     let mut changed = 0;
     for path in library_sample().iter().filter(|path| !stem(path).contains("reference-load")) {

@@ -61,6 +61,7 @@ fn a_leader_that_cannot_reach_the_coordinator_does_not_fence_producers() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn brokers_reject_a_disabled_protocol_or_assignor() {
     for (setting, error) in [
         (r#""group.coordinator.rebalance.protocols" = "classic","#, "UNSUPPORTED_VERSION"),

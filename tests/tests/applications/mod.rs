@@ -142,6 +142,7 @@ fn correct_applications_of_each_shape_pass() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_hard_coded_cluster_on_loopback_receives_no_connection() {
     let cluster = TcpListener::bind("127.0.0.1:0").expect("a free port");
     cluster.set_nonblocking(true).expect("the socket is open");
@@ -166,6 +167,7 @@ fn a_put_can_be_repeated_only_for_the_same_resource() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn each_invariant_detects_a_bug() {
     assert_diagnosed_and_reproduced(vec![
         (toy("commits-first"), "result-lost", "committed offset"),

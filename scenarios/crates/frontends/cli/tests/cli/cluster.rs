@@ -120,6 +120,7 @@ services:
 "#;
 
 #[test]
+#[ignore = "full suite"]
 fn only_selects_a_cluster_and_secrets_are_masked() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let path = directory.path().join("compose.yml");
@@ -270,6 +271,7 @@ ssl.truststore.password=${env:STORE}
 ";
 
 #[test]
+#[ignore = "full suite"]
 fn saved_scenarios_keep_the_import_options_and_no_secret() {
     let (directory, file) = scenario("name = 'x'\nduration = '15s'\ncluster.controllers = 1");
     let path = |name: &str| directory.path().join(name);
@@ -330,6 +332,7 @@ fn a_cluster_from_a_pipe_cannot_be_saved() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_scenario_saved_to_stdout_keeps_its_cluster_files_variables_and_fingerprint() {
     let directory = tempfile::tempdir().expect("a directory");
     std::fs::write(directory.path().join("server.properties"), WITH_VARIABLES)

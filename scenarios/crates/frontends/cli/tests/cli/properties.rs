@@ -73,6 +73,7 @@ fn each_classic_weakness_gives_a_counterexample_with_one_fault() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn an_unexplained_violation_has_its_own_exit_code_and_a_baseline() {
     // The broker needs longer to stop than the recovery phase lasts.
     let slow = TEXTBOOK

@@ -48,6 +48,7 @@ fn a_failure_without_effect_is_inconclusive_in_a_large_topic_too() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn json_is_one_object() {
     let args = ["what-if", CORRECTED, "--lose", "leader(orders-0)", "--seed", "1", "--json"];
     let output = rehearsal(&args);

@@ -125,6 +125,7 @@ fn a_small_request_cannot_trigger_a_huge_response() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn partial_requests_use_bounded_memory() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let up = Up::start("--controllers 1 --brokers 1 --topic orders", directory.path());
