@@ -72,7 +72,9 @@ fn add_sections(path: &str, schema: &Value, page: &mut String) {
     if path.ends_with("config") || path.ends_with("-mechanisms") {
         return;
     }
-    for keys in tables_of(schema) {
+    let mut tables = tables_of(schema);
+    tables.dedup();
+    for keys in tables {
         *page += &format!("\n## {path}\n{}", table(keys));
         for (name, schema) in keys {
             add_sections(&format!("{path}.{name}"), schema, page);

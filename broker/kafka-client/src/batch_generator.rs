@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use kafka_wire::record_batch::{self, BatchBuilder, RECORD_BATCH_OVERHEAD};
+use machine::{Duration, Instant};
 
 use crate::record_accumulator::RecordGroup;
 
@@ -15,6 +16,14 @@ pub trait Samples: std::fmt::Debug + Send + Sync {
     fn partition(&self, send: u64, partitions: usize) -> i32;
 
     fn append(&self, send: u64, timestamp_ms: i64, batch: &mut BatchBuilder);
+
+    /// When to ask again, if the send must wait for the producer of another topic.
+    fn delayed_until(&self, _send: u64, _interval: Duration, _now: Instant) -> Option<Instant> {
+        None
+    }
+
+    /// Called after each send.
+    fn on_send(&self, _now: Instant) {}
 }
 
 #[derive(Debug)]

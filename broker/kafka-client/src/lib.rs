@@ -35,7 +35,7 @@ pub use crate::batch_generator::Samples;
 pub use crate::consumer::embedded::{EmbeddedConsumer, Record};
 pub use crate::consumer::{AbortedTransactions, coordinator_connection, group_error_of};
 pub use crate::kafka_error::KafkaError;
-pub use crate::producer::embedded::{EmbeddedProducer, RecordMetadata};
+pub use crate::producer::embedded::{EmbeddedProducer, RecordMetadata, partition_for_key};
 
 use crate::admin::metadata_quorum_command::MetadataQuorumCommand;
 use crate::event::KafkaClientEvent;

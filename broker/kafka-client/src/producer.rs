@@ -223,6 +223,12 @@ impl Producer {
         if self.next_batch_at > now || self.is_done() {
             return;
         }
+        if let Some(samples) = &self.config.samples
+            && let Some(until) = samples.delayed_until(self.next_batch, self.config.interval, now)
+        {
+            self.next_batch_at = until;
+            return;
+        }
         if self.send_records(cx).is_none() {
             if self.blocked_since.is_none() {
                 cx.emit(KafkaClientEvent::SendBlocked);
@@ -232,6 +238,9 @@ impl Producer {
                 return;
             }
             self.drop_records(cx);
+        }
+        if let Some(samples) = &self.config.samples {
+            samples.on_send(now);
         }
         self.blocked_since = None;
         let interval = self.config.interval.max(Duration::from_micros(1));

@@ -29,6 +29,7 @@ pub fn of_api(api: Api) -> &'static [i16] {
             REQUEST_TIMED_OUT,
             KAFKA_STORAGE_ERROR,
             TOPIC_AUTHORIZATION_FAILED,
+            INVALID_RECORD,
         ],
         Api::Fetch | Api::ListOffsets => &[NOT_LEADER_OR_FOLLOWER],
         Api::Metadata => &[LEADER_NOT_AVAILABLE],
@@ -47,6 +48,10 @@ pub fn of_api(api: Api) -> &'static [i16] {
         _ => &[],
     }
 }
+
+/// The errors of [`of_api`] that a client does not retry. After the first, it may stop using the
+/// topic, whereas the second fails only one batch.
+pub const NOT_RETRIABLE: [i16; 2] = [TOPIC_AUTHORIZATION_FAILED, INVALID_RECORD];
 
 /// Whether a leader returns this Produce error only with acks=all.
 pub fn needs_all_acks(code: i16) -> bool {

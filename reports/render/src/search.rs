@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::text::{application, verdict_text};
 
-/// The result of testing an application with one fault at a time.
+/// The result of testing an application at each injection point.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Search {
@@ -28,7 +28,7 @@ pub struct Search {
     pub scenario: String,
 }
 
-/// An injection point (one fault at one moment) and its result.
+/// An injection point (a fault at one moment, possibly after others) and its result.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct TriedPoint {
@@ -58,7 +58,7 @@ pub enum PointOutcome {
     NotReached,
     /// A known client library bug stalled the application, and nothing else failed.
     StalledByLibrary,
-    /// With repeated keys, some inputs have no result of their own, which may be intended.
+    /// With repeated keys, the results cannot be traced to their inputs.
     NotComparable,
     /// The run could not be evaluated.
     Inconclusive,
@@ -103,14 +103,14 @@ impl Search {
     /// The result as terminal text. With `lists_points`, it lists every injection point.
     pub fn render(&self, lists_points: bool, style: &Style) -> String {
         let run = &self.run;
-        let headline =
-            style.wrap_after("      ", &format!("{} (seed {})", self.headline, run.seed));
+        let indent = " ".repeat(verdict_text(self.verdict, &Style::default()).len() + 2);
+        let headline = style.wrap_after(&indent, &format!("{} (seed {})", self.headline, run.seed));
         let mut text = format!("{}  {}", verdict_text(self.verdict, style), headline.trim_start());
         for violation in run.violations.iter().skip(1) {
             text += &labelled("also", &violation.message, style);
         }
 
-        let call_fault = run.application.as_ref().and_then(|report| report.call_fault.as_ref());
+        let call_fault = run.application.as_ref().and_then(|report| report.call_faults.first());
         // The application's section below names a call fault, so the title would only repeat it.
         if let Some(title) = &self.point
             && call_fault.is_none_or(|fault| !fault.starts_with(title))

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::activity::Activity;
+pub use crate::activity::CallSite;
 use crate::style::Style;
 use crate::time::seconds;
 
@@ -25,16 +27,21 @@ pub struct ApplicationReport {
     pub has_real_clock: bool,
     /// Whether a real server took part, whose responses may differ in a replay.
     pub has_real_dependency: bool,
-    /// The fault that was injected into a call, and its time.
-    pub call_fault: Option<String>,
+    /// The faults that were injected into calls, each with its time.
+    pub call_faults: Vec<String>,
+    /// The places at which a fault search can inject a further fault.
+    #[serde(skip)]
+    pub activity: Activity,
     /// The calls to dependencies and the file changes at which faults can be injected.
     pub calls: Vec<CallSite>,
     /// The outputs that were compared with the fault-free runs.
     pub verified: Vec<String>,
     /// The outputs, fields and kinds of input that the verdict does not cover.
     pub not_verified: Vec<String>,
-    /// The number of inputs that have no result even without faults.
-    pub inputs_without_result: u64,
+    /// Whether any result contains the id of an input.
+    pub has_traced_results: bool,
+    /// An `[application.contract]` table for the user to review, if the contract does not fit.
+    pub contract_draft: Option<String>,
     /// The reason why the application could not run on the simulated clock, if any.
     pub escape: Option<String>,
     /// A one-line summary: `243 inputs produced 250 in invoices`.
@@ -64,27 +71,6 @@ pub struct ApplicationReport {
     pub excerpt_from: Option<Duration>,
 }
 
-/// One call to a dependency, or one change to a file.
-#[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
-pub struct CallSite {
-    /// The dependency and the kind of call: `postgres: INSERT ledger`.
-    pub name: String,
-    /// The position among the calls with this name, counted from 1.
-    pub nth: u64,
-    /// Whether the call changes a file.
-    pub is_file: bool,
-    /// Whether the call is a PostgreSQL statement that reads or changes rows.
-    pub is_statement: bool,
-}
-
-impl CallSite {
-    /// The `nth` call with this name.
-    pub fn new(name: String, nth: u64, is_file: bool, is_statement: bool) -> Self {
-        Self { name, nth, is_file, is_statement }
-    }
-}
-
 /// The client library and settings, as inferred from the application's requests.
 #[derive(Clone, Debug, Default, Serialize)]
 #[non_exhaustive]
@@ -98,12 +84,12 @@ pub struct ClientProfile {
     pub is_idempotent: bool,
     /// `transactional.id`
     pub transactional_id: Option<String>,
-    /// `group.id`
-    pub group: Option<String>,
-    /// `session.timeout.ms`
+    /// The `group.id` of each group that the application joined.
+    pub groups: BTreeSet<String>,
+    /// The longest `session.timeout.ms`.
     #[serde(rename = "session_timeout", serialize_with = "crate::time::millis_as_seconds")]
     pub session_timeout_ms: Option<i32>,
-    /// `max.poll.interval.ms`
+    /// The longest `max.poll.interval.ms`.
     #[serde(rename = "max_poll_interval", serialize_with = "crate::time::millis_as_seconds")]
     pub max_poll_interval_ms: Option<i32>,
     /// Whether `isolation.level` is `read_committed`; `None` if unknown.
@@ -158,14 +144,15 @@ impl ClientProfile {
         if let Some(id) = &self.transactional_id {
             words.push(format!("transactional.id={id}"));
         }
-        if let Some(id) = &self.group {
+        for id in &self.groups {
             words.push(format!("group.id={id}"));
         }
         if let Some(ms) = self.session_timeout_ms {
             words.push(format!("session.timeout.ms={ms}"));
         }
         if let Some(ms) = self.max_poll_interval_ms {
-            words.push(format!("max.poll.interval.ms={ms}"));
+            // Only some libraries derive this from `max.poll.interval.ms`.
+            words.push(format!("rebalance.timeout.ms={ms}"));
         }
         if let Some(reads_committed) = self.reads_committed {
             let level = if reads_committed { "read_committed" } else { "read_uncommitted" };
@@ -179,7 +166,7 @@ impl ApplicationReport {
     /// Labelled fields for the terminal and the HTML report.
     pub fn facts(&self) -> Vec<(&'static str, String)> {
         let mut facts = vec![
-            ("injected", self.call_fault.clone().unwrap_or_default()),
+            ("injected", self.call_faults.join("; ")),
             ("cause", self.reason.clone().unwrap_or_default()),
             ("fix", self.mitigation.clone().unwrap_or_default()),
             ("results", self.summary.clone()),
@@ -207,6 +194,13 @@ impl ApplicationReport {
     pub fn render(&self, shown: usize, style: &Style) -> String {
         let mut text: String =
             self.facts().iter().map(|(label, text)| labelled(label, text, style)).collect();
+        if let Some(draft) = &self.contract_draft {
+            let advice =
+                "if this is intended, add it to your options file (`rehearsal test FILE`):";
+            text += &labelled("contract", advice, style);
+            // The lines are not wrapped, so that they can be copied.
+            text.extend(draft.lines().map(|line| format!("{:11}{line}\n", "")));
+        }
         let from = self.excerpt_from.unwrap_or(Duration::MAX);
         let first = self.output.partition_point(|line| line.at < from);
         // Start earlier if fewer than `shown` lines follow.

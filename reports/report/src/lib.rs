@@ -9,6 +9,8 @@
 //! The modules marked `#[warn(missing_docs)]` are re-exported by the `rehearsal` crate.
 
 #[warn(missing_docs)]
+pub mod activity;
+#[warn(missing_docs)]
 pub mod apache_build;
 pub mod application;
 #[warn(missing_docs)]

@@ -230,6 +230,8 @@ pub enum InconclusiveKind {
     RunAborted,
     /// The run was stopped because it needed more memory than its limit.
     MemoryLimit,
+    /// A time limit or a signal ended the test of an application.
+    Cancelled,
     /// The final read-back failed, although the cluster should have served it.
     ReadBackFailed,
     /// The run did not cover the time window of an expectation.
@@ -246,6 +248,8 @@ pub enum InconclusiveKind {
     NotDeterministic,
     /// The application's results could not be evaluated.
     Application,
+    /// The application had no definite failure, but its contract does not fit or is too weak.
+    Contract,
     /// The trace file could not be written.
     TraceNotWritten,
     /// The result depends on behaviour that the model does not simulate.

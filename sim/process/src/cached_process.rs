@@ -250,7 +250,12 @@ impl CachedProcess {
             return node.effects.clone();
         }
         if let Some(launch) = self.launch.take() {
+            let cancellation = launch.cancellation.clone();
             self.process = self.catch_up(launch);
+            if cancellation.is_cancelled() {
+                // An interrupted catch-up is no reason to disable the cache.
+                self.cursor = None;
+            }
         }
         let Some(process) = &mut self.process else {
             self.cursor.iter().for_each(|cursor| lock(&cursor.cache.trees).is_disabled = true);

@@ -6,6 +6,8 @@ use std::path::Path;
 
 use machine::Duration;
 
+use crate::cancellation::Cancellation;
+
 const FIRST_SIMULATED_PORT: u16 = 19_092;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,4 +94,6 @@ pub struct Launch {
     pub first_report_delay: Option<Duration>,
     /// Only called on the simulated clock.
     pub on_file_change: FileObserver,
+    /// On the simulated clock, kills even a busy program, which is reported as an escape.
+    pub cancellation: Cancellation,
 }

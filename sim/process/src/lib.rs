@@ -7,6 +7,7 @@
 
 mod activity;
 mod cached_process;
+mod cancellation;
 mod connections;
 mod driver;
 mod effect;
@@ -41,6 +42,7 @@ mod tests;
 
 pub use activity::Activity;
 pub use cached_process::{CachedProcess, ProcessCache, ProcessInput};
+pub use cancellation::Cancellation;
 pub use effect::{Effect, Socket};
 pub use launch::{Clock, FileFault, FileObserver, FileOperation, Launch, Ports};
 pub use os::cpu_time_of_children;

@@ -41,12 +41,17 @@ impl Client {
                 let topic = response.topics.first();
                 return Ok(Offset(topic.map_or(0, |topic| topic.partitions[0].committed_offset)));
             }
+            std::thread::park_timeout(std::time::Duration::from_millis(10));
         }
     }
 
     /// Fetches records from `position` and advances `position` past them.
     fn fetch(&mut self, position: &mut Offset) -> io::Result<Vec<Record>> {
-        let topic = m::TopicName("orders".into());
+        self.fetch_from("orders", position)
+    }
+
+    fn fetch_from(&mut self, topic: &str, position: &mut Offset) -> io::Result<Vec<Record>> {
+        let topic = m::TopicName(topic.to_owned().into());
         let partition = FetchPartition {
             topic,
             fetch_offset: *position,
@@ -88,9 +93,13 @@ impl Client {
     }
 
     fn commit(&mut self, offset: Offset) -> io::Result<()> {
+        self.commit_as("toy", offset)
+    }
+
+    fn commit_as(&mut self, group: &'static str, offset: Offset) -> io::Result<()> {
         let partition = OffsetCommitRequestPartition::default().with_committed_offset(offset.0);
         let topic = OffsetCommitRequestTopic::default().with_name(m::TopicName("orders".into()));
-        let request = m::OffsetCommitRequest::default().with_group_id(m::GroupId("toy".into()));
+        let request = m::OffsetCommitRequest::default().with_group_id(m::GroupId(group.into()));
         self.call(request.with_topics(vec![topic.with_partitions(vec![partition])]), 2).map(drop)
     }
 }
@@ -137,6 +146,31 @@ fn charge(record: &Record) -> io::Result<bool> {
     }
     stream.write_all(format!("{request} HTTP/1.0\r\n{headers}\r\n").as_bytes())?;
     Ok(io::read_to_string(stream)?.contains(" 200 "))
+}
+
+/// Charges with a timeout, and handles failures as the arguments say.
+fn handle_errors(record: &Record, client: &mut Client) -> io::Result<()> {
+    let request = format!("POST /charges/{} HTTP/1.0\r\n\r\n", text(&record.key));
+    let mut is_retry = false;
+    loop {
+        let mut stream = TcpStream::connect("payments:80")?;
+        stream.set_read_timeout(Some(std::time::Duration::from_secs(30)))?;
+        let is_done = match exchange(&mut stream, request.as_bytes()) {
+            Ok(response) if response.contains(" 429 ") => has_argument("accepts-429"),
+            Ok(response) => response.contains(" 200 "),
+            Err(_) => has_argument("skips-timeouts"),
+        };
+        if is_done || is_retry && has_argument("retries-once") {
+            return Ok(());
+        }
+        if has_argument("diverts") {
+            let batch = record_batch::build_batch(std::slice::from_ref(record));
+            if client.produce_batch("shipments", batch)? || has_argument("careless") {
+                return Ok(());
+            }
+        }
+        is_retry = true;
+    }
 }
 
 /// Sends a request, and returns the response, which must arrive in one piece.
@@ -213,6 +247,18 @@ fn serve(client: &mut Client, responds_first: bool) -> io::Result<()> {
     Ok(())
 }
 
+/// Appends the value of the shipment with the same key, once it has arrived.
+fn enrich(order: &mut Record, client: &mut Client) -> io::Result<()> {
+    loop {
+        let shipments = client.fetch_from("shipments", &mut Offset(0))?;
+        if let Some(shipment) = shipments.iter().find(|shipment| shipment.key == order.key) {
+            order.value =
+                Some(format!("[{},{}]", text(&order.value), text(&shipment.value)).into());
+            return Ok(());
+        }
+    }
+}
+
 fn hang() -> ! {
     loop {
         std::thread::park();
@@ -241,15 +287,28 @@ fn main() -> io::Result<()> {
     if has_argument("probes") {
         let _ = Client(TcpStream::connect(address)?).call(m::OffsetFetchRequest::default(), 0);
     }
+    if mode == "enriches" {
+        let shipments = client.fetch_from("shipments", &mut Offset(0))?;
+        println!("found {} shipments", shipments.len());
+    }
     let mut position = client.committed_offset()?;
     let mut count = if mode == "counts" { position.0 } else { 0 };
     let mut failed = Vec::new();
     let mut empty_polls = 0;
+    let storms = mode == "storms-when-idle" && position.0 == 0;
     loop {
         let mut records = client.fetch(&mut position)?;
         empty_polls += u32::from(records.is_empty());
+        if storms && empty_polls > 20 {
+            loop {
+                client.call(m::FindCoordinatorRequest::default().with_key("toy".into()), 1)?;
+            }
+        }
         if empty_polls > 90 {
             failed.retain(|record| !charge(record).unwrap_or(false));
+        }
+        if has_argument("two-groups") && !records.is_empty() {
+            client.commit_as("metrics", position)?;
         }
         if has_argument("logs") {
             records.iter().try_for_each(append)?;
@@ -262,9 +321,13 @@ fn main() -> io::Result<()> {
         }
         match mode.as_str() {
             _ if records.is_empty() => continue,
+            "handles-errors" => {
+                records.drain(..).try_for_each(|record| handle_errors(&record, &mut client))?;
+            }
             "caches" => records.drain(..).try_for_each(|record| cache(&record))?,
             "books" => records.drain(..).try_for_each(|record| book(&record))?,
             "rewrites" => records.drain(..).try_for_each(|record| rewrite(&record))?,
+            "enriches" => records.iter_mut().try_for_each(|order| enrich(order, &mut client))?,
             "fetches-schemas" => records.iter().try_for_each(fetch_schema)?,
             "charges-batches" => _ = charge(&records[0])?,
             "retries-later" => {
@@ -350,6 +413,14 @@ fn main() -> io::Result<()> {
                 }
             }
             "reverses" => records.reverse(),
+            // Each order is announced first, and the announcement is handled carelessly.
+            "announces" => {
+                let news =
+                    Vec::from_iter(records.iter().map(|own| Record { value: None, ..own.clone() }));
+                if !client.produce(&news)? && has_argument("later") {
+                    records.extend(news);
+                }
+            }
             "skips-seen" => records.retain(is_new),
             "prints" | "posts" => report(&std::mem::take(&mut records), mode == "posts")?,
             "prints-in-thread" | "posts-in-thread" => {
@@ -364,6 +435,7 @@ fn main() -> io::Result<()> {
         if !records.is_empty() && !client.produce(&records)? {
             match mode.as_str() {
                 _ if has_argument("hangs") => hang(),
+                "enriches" if has_argument("careless") => {}
                 "ignores-errors" => {}
                 "ignores-minor-errors" if text(&records[0].value) == "minor" => {}
                 "dead-letters" => {

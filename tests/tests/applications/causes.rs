@@ -18,7 +18,7 @@ fn a_truncated_file_is_not_an_early_commit() {
 
 #[test]
 fn a_stalled_aggregation_is_not_a_wrong_total() {
-    let run = run(&scenario(toy("counts hangs")).step(rejected_produce(5)));
+    let run = run(&scenario(counter("counts hangs")).step(rejected_produce(5)));
     assert_eq!(run.violations[0].invariant, "application-recovers");
 }
 
@@ -55,4 +55,11 @@ fn the_output_after_the_fault_is_shown() {
     let fault = fifth_call("payments: POST /charges/#", CallAction::LoseResponse);
     let text = search(application.call_fault(fault)).render(false, &Default::default());
     assert!(text.contains("| Error: ") && !text.contains("| 1010"), "{text}");
+}
+
+#[test]
+fn one_of_two_results_can_be_missing_or_late() {
+    let faulted = |mode| run(&scenario(toy(mode).in_order(true)).step(rejected_produce(5)));
+    assert_reports(&faulted("announces"), Verdict::Fail, "every acknowledged result");
+    assert_reports(&faulted("announces later"), Verdict::Fail, "overwrote a newer one");
 }

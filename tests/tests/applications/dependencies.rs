@@ -99,8 +99,8 @@ fn a_postgresql_function_call_gets_a_deadlock() {
 #[test]
 fn the_input_refers_to_a_schema_in_the_declared_registry() {
     let server = Server::start(|_| HTTP_OK);
-    let schema = NamedTempFile::with_suffix(".avsc").expect("a temporary file");
-    std::fs::write(&schema, r#""long""#).expect("the file is writable");
+    let schema = NamedTempFile::with_suffix(".json").expect("a temporary file");
+    std::fs::write(&schema, "{}").expect("the file is writable");
     let application = toy("fetches-schemas")
         .dependencies(server.behind("registry://registry"))
         .samples(["{id}"])

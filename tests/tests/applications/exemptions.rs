@@ -5,14 +5,14 @@ use super::*;
 /// Asserts that `argument` passes with this note, and does not hide an ignored Produce error.
 #[track_caller]
 fn assert_hides_no_loss(argument: &str, note: &str) {
-    let faulted = |arguments: &str| run(&scenario(toy(arguments)).step(rejected_produce(5)));
+    let faulted = |arguments: &str| run(&scenario(filter(arguments)).step(rejected_produce(5)));
     assert_reports(&faulted(argument), Verdict::Pass, note);
     assert_reports(&faulted(&format!("ignores-errors {argument}")), Verdict::Fail, "result-lost");
 }
 
 #[test]
 fn a_filter_hides_no_loss() {
-    assert_hides_no_loss("filters", "4 of 21 inputs have no result");
+    assert_hides_no_loss("filters", "invoices (for 17 inputs)");
 }
 
 #[test]
@@ -23,9 +23,7 @@ fn a_refused_connection_hides_no_loss() {
 #[test]
 #[ignore = "full suite"]
 fn a_log_file_hides_no_early_commit() {
-    let application = || toy("commits-first logs");
-    assert_reports(&run(&scenario(application())), Verdict::Pass, "A crash would lose");
-    assert_reports(&search(application()).run, Verdict::Fail, "result-lost");
+    assert_reports(&search(toy("commits-first logs")).run, Verdict::Fail, "result-lost");
 }
 
 #[test]

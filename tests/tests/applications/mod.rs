@@ -4,9 +4,13 @@
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
+mod bounds;
 mod causes;
+mod contracts;
 mod dependencies;
+mod error_handling;
 mod exemptions;
+mod inputs;
 
 use std::io::ErrorKind;
 use std::net::TcpListener;
@@ -35,7 +39,28 @@ fn payments(mode: &str) -> Application {
 }
 
 fn ledger(mode: &str) -> Application {
-    program(mode).input("orders").results(["cat toy-ledger"])
+    let process_id = declaring("results", |output| output.varying = vec!["column2".into()]);
+    program(mode).input("orders").results(["cat toy-ledger"]).contract(process_id)
+}
+
+/// A contract that declares one output.
+fn declaring(name: &str, edit: fn(&mut OutputContract)) -> Contract {
+    let mut output = OutputContract { name: name.to_owned(), ..OutputContract::default() };
+    edit(&mut output);
+    Contract { outputs: vec![output], ..Contract::default() }
+}
+
+fn without_charges() -> Contract {
+    declaring("payments: POST /charges/#", |output| output.is_ignored = true)
+}
+
+fn filter(mode: &str) -> Application {
+    toy(mode).contract(Contract { filtered_samples: vec![1], ..Contract::default() })
+}
+
+fn counter(mode: &str) -> Application {
+    toy(mode)
+        .contract(declaring("invoices", |output| output.aggregate = Some(Aggregate::LastPerKey)))
 }
 
 fn endpoint(mode: &str) -> Application {
@@ -127,8 +152,8 @@ fn a_correct_application_passes_at_every_injection_point() {
 #[ignore = "full suite"]
 fn correct_applications_of_each_shape_pass() {
     for (application, verified) in [
-        (toy("filters"), "invoices (for 17 inputs)"),
-        (toy("counts"), "invoices (1 final value)"),
+        (filter("filters"), "invoices (for 17 inputs)"),
+        (counter("counts"), "invoices (1 final value)"),
         (payments("charges"), "payments: POST /charges/# (for 21 inputs)"),
         (ledger("appends"), "results (for 21 inputs)"),
         (endpoint("serves"), "invoices (for 21 inputs)"),
@@ -171,8 +196,8 @@ fn a_put_can_be_repeated_only_for_the_same_resource() {
 fn each_invariant_detects_a_bug() {
     assert_diagnosed_and_reproduced(vec![
         (toy("commits-first"), "result-lost", "committed offset"),
-        (sink("prints-in-thread"), "result-at-risk", "committed offset"),
-        (toy("counts-from-zero"), "result-changed", "missing inputs"),
+        (sink("prints-in-thread"), "result-lost", "committed offset"),
+        (counter("counts-from-zero"), "result-changed", "invoices has `key=orders"),
         (toy("parses").malformed(true), "application-recovers", "exited with code 1"),
         (payments("charges").guarantee(Guarantee::ExactlyOnce), "result-duplicated", "repeated"),
         (toy("reverses").in_order(true), "result-reordered", "after a later one"),
@@ -186,9 +211,9 @@ fn further_bugs_are_detected() {
     assert_diagnosed_and_reproduced(vec![
         (toy("ignores-errors"), "result-lost", "NOT_LEADER_OR_FOLLOWER"),
         (toy("skips-seen"), "result-lost", "an earlier process read"),
-        (sink("posts-in-thread"), "result-at-risk", "committed offset"),
+        (sink("posts-in-thread"), "result-lost", "committed offset"),
         (toy("ships-carelessly"), "result-lost", "to shipments-0"),
-        (toy("filters").one_result_per_input(true), "result-lost", "never tried"),
+        (toy("filters"), "result-lost", "never sent"),
         (toy("reuses-sequence"), "result-lost", "sequence number 14"),
         (toy("parses").tombstones(true), "application-recovers", "exited with code 1"),
         (
@@ -244,7 +269,7 @@ fn the_produce_request_of_each_sample_is_rejected() {
 #[test]
 #[ignore = "full suite"]
 fn a_call_for_a_whole_backlog_is_faulted() {
-    let application = payments("charges-batches").ignore(["payments: POST /charges/#"]);
+    let application = payments("charges-batches").contract(without_charges());
     let found = search(application.records(240));
     let point = found.points.iter().find(|point| point.title.starts_with("during a backlog, fail"));
     assert_eq!(point.map(|point| point.outcome), Some(PointOutcome::Passed));
@@ -277,9 +302,10 @@ fn an_application_without_acks_all_is_inconclusive() {
 }
 
 #[test]
-fn an_early_commit_is_detected_without_a_crash() {
-    assert_eq!(run(&scenario(toy("commits-first"))).violations[0].invariant, "result-at-risk");
-    assert_eq!(run(&scenario(toy("commits-first").allow_at_risk(true))).verdict, Verdict::Pass);
+fn an_early_commit_proposes_an_injection_point() {
+    let early = |mode| run(&scenario(toy(mode))).application?.activity.early_commit;
+    assert!(early("commits-first").is_some());
+    assert!(early("").is_none());
 }
 
 #[test]
@@ -298,8 +324,7 @@ fn a_lost_response_duplicates_a_result_on_both_clocks() {
             .clock(clock)
             .records(3)
             .recovers_within(secs(3))
-            .guarantee(Guarantee::ExactlyOnce)
-            .matching(IdLocation::JsonField("/id".to_owned()));
+            .guarantee(Guarantee::ExactlyOnce);
         let run = run(&scenario(application).step(drop_response(request(Api::Produce))));
         assert_eq!(run.is_reproducible(), clock == Clock::Simulated);
         assert_eq!(
@@ -338,7 +363,11 @@ fn a_run_that_cannot_be_evaluated_is_inconclusive() {
     let shell = |code: &str| scenario(toy("").command(["sh", "-c", code]).recovers_within(secs(5)));
     let call = "payments: POST /charges/#";
     let fault = CallFault { call: call.to_owned(), nth: 5, action: CallAction::Fail };
-    let failing = |mode| payments(mode).call_fault(fault.clone()).ignore([call]);
+    let failing = |mode| {
+        payments(mode)
+            .call_fault(fault.clone())
+            .contract(Contract { filtered_samples: vec![1], ..without_charges() })
+    };
     let full_disk = CallFault { call: "file: write toy-ledger".to_owned(), ..fault };
     let dual_write =
         endpoint("serves-and-stores").results(["cat toy-ledger"]).call_fault(full_disk);

@@ -134,7 +134,7 @@ impl EmbeddedProducer {
 impl Producer {
     /// Returns `None`, whatever the key, while `send` waits for metadata or a producer id.
     fn partition_for(&mut self, key: Option<&[u8]>) -> Option<i32> {
-        let partitions = self.client.metadata.partitions().len() as i32;
+        let partitions = self.client.metadata.partitions().len();
         if partitions == 0 {
             self.client.metadata.request_update();
             return None;
@@ -143,8 +143,7 @@ impl Producer {
             return None;
         }
         match key {
-            // `BuiltInPartitioner.partitionForKey`
-            Some(key) => Some((murmur2(key) & i32::MAX) % partitions),
+            Some(key) => Some(partition_for_key(key, partitions)),
             None => self.choose_partition(),
         }
     }
@@ -168,6 +167,11 @@ impl Producer {
         self.accumulator.append_new_batch(batch);
         self.next_drain_at = Instant::ZERO;
     }
+}
+
+/// `BuiltInPartitioner.partitionForKey`
+pub fn partition_for_key(key: &[u8], partitions: usize) -> i32 {
+    (murmur2(key) & i32::MAX) % partitions as i32
 }
 
 /// `Utils.murmur2`

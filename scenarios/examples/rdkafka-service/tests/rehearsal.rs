@@ -1,4 +1,4 @@
-//! Runs the unmodified service binary against a simulated cluster, with one fault at a time.
+//! Runs the unmodified service binary against a simulated cluster, under injected faults.
 
 use rehearsal::{Scenario, ScenarioFailure, build::*, results::Search};
 

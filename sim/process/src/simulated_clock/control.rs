@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use preload::protocol::{Message, Reply, ReplyKind, Request, RequestKind, TEXT_BYTES_MAX};
 
 use super::watchdog::{self, CHECK_INTERVAL, Watchdog};
+use crate::cancellation::Cancellation;
 use crate::driver::Escape;
 
 /// Creates the listener in a process's directory, and returns it with its path.
@@ -25,6 +26,13 @@ pub fn link(pid: u32, fd: i64) -> io::Result<PathBuf> {
         return std::fs::read_link(format!("/proc/{pid}/cwd"));
     }
     std::fs::read_link(format!("/proc/{pid}/fd/{fd}"))
+}
+
+fn check_cancelled(cancellation: Option<&Cancellation>) -> Result<(), Escape> {
+    if cancellation.is_some_and(Cancellation::is_cancelled) {
+        return Err(Escape("was cancelled".to_owned()));
+    }
+    Ok(())
 }
 
 pub struct Control {
@@ -89,6 +97,15 @@ impl Control {
 
     /// The next request with its text, or `None` once the process is dead.
     pub fn receive(&mut self) -> Result<Option<(Request, Vec<u8>)>, Escape> {
+        self.receive_unless(None)
+    }
+
+    /// Like [`Self::receive`], but fails once `cancellation` is cancelled.
+    pub fn receive_unless(
+        &mut self,
+        cancellation: Option<&Cancellation>,
+    ) -> Result<Option<(Request, Vec<u8>)>, Escape> {
+        check_cancelled(cancellation)?;
         let mut message = Message::default();
         let mut watchdog = Watchdog::default();
         // A request is written atomically, so a timeout cannot lose part of it.
@@ -97,6 +114,7 @@ impl Control {
                 watchdog::wait_until_dead(self.pid)?;
                 return Ok(None);
             }
+            check_cancelled(cancellation)?;
             watchdog.check(self.pid)?;
         }
         let request = Request::decode(message).ok_or(io::Error::from(ErrorKind::InvalidData))?;

@@ -32,6 +32,7 @@ use super::file_view::{FileView, Resolved, seen_from_outside};
 use super::frozen::{FrozenProcess, ThawedProcess};
 use super::names::HostNames;
 use super::{environment, watchdog};
+use crate::cancellation::Cancellation;
 use crate::connections::{Connections, Stream};
 use crate::driver::{Driver, Escape, FileUse, Snapshot, State};
 use crate::effect::{Effect, Socket};
@@ -115,6 +116,7 @@ struct SimulatedClock {
     connection_links: BTreeMap<String, Socket>,
     files: FileView,
     on_file_change: FileObserver,
+    cancellation: Cancellation,
     requests: u32,
     has_crashed: bool,
 }
@@ -147,6 +149,7 @@ pub fn spawn(launch: Launch, sandbox: &Sandbox) -> io::Result<State> {
         connection_links: BTreeMap::new(),
         files,
         on_file_change: launch.on_file_change,
+        cancellation: launch.cancellation,
         requests: 0,
         has_crashed: false,
     };
@@ -196,6 +199,7 @@ impl Snapshot for SavedProgram {
             connection_links,
             files,
             on_file_change: launch.on_file_change,
+            cancellation: launch.cancellation,
             requests: 0,
             has_crashed: false,
         };
@@ -306,7 +310,7 @@ impl SimulatedClock {
         if member.deadline.is_some() {
             member.control.reply(clocks);
         }
-        while let Some((request, text)) = member.control.receive()? {
+        while let Some((request, text)) = member.control.receive_unless(Some(&self.cancellation))? {
             self.loading = None;
             self.requests += 1;
             if self.requests > MAX_REQUESTS {

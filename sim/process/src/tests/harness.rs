@@ -39,6 +39,7 @@ pub fn launch(clock: Clock, seed: u64, command: &[&str]) -> Launch {
         first_report_delay: None,
         on_file_change: Box::new(|_, _| None),
         seed,
+        cancellation: Default::default(),
     }
 }
 

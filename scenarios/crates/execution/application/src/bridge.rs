@@ -20,9 +20,10 @@ use process::{
 use scenario::application_io::{CallAction, Dependency, DependencyServer, HttpInput, Protocol};
 
 use crate::call::{CallKind, CallSummary};
+use crate::call_log::HANG_TIME;
 use crate::dependencies::DependencyConnection;
 use crate::http::{self, HttpRequest, HttpResponse};
-use crate::journal::{HANG_TIME, ProcessRecord};
+use crate::journal::ProcessRecord;
 use crate::kafka_connection::{KafkaConnection, is_kafka};
 use crate::output_lines::{parse_report, without_colours};
 use crate::schemas::Registry;
@@ -113,7 +114,7 @@ impl Bridge {
             process: None,
             starts_at: None,
             killed_at: None,
-            reader: WireReader::new(setup.application.clone(), index),
+            reader: WireReader::new(setup.clone(), index),
             first_report_delay,
             setup,
             instance,
@@ -192,6 +193,7 @@ impl Bridge {
             seed: cx.rng("process").next_u64(),
             first_report_delay: self.first_report_delay,
             on_file_change: self.file_observer(),
+            cancellation: setup.cancellation.clone(),
         };
 
         let sandbox = setup.resources().sandbox.clone();
@@ -218,7 +220,7 @@ impl Bridge {
                 CallAction::KillBefore => FileFault::CrashBefore,
                 CallAction::KillAfter | CallAction::LoseResponse => FileFault::CrashAfter,
                 CallAction::Hang => FileFault::Hang(HANG_TIME),
-                CallAction::Fail | CallAction::Deadlock | CallAction::Outage => FileFault::Fail,
+                _ => FileFault::Fail,
             })
         })
     }
@@ -318,6 +320,8 @@ impl Bridge {
             Effect::Exited { code } => {
                 setup.journal.borrow_mut().processes[self.index].exit = Some((self.now, code));
             }
+            // The application is not at fault, and the runner ends the run after this step.
+            Effect::Escaped(_) if setup.cancellation.is_cancelled() => {}
             Effect::Escaped(how) => {
                 setup.journal.borrow_mut().has_escaped = true;
                 setup.give_up(how);
@@ -382,7 +386,7 @@ impl Bridge {
         if sent.first() == Some(&TLS_HANDSHAKE) && !has_tls {
             let tls = setup.resources().security.tls.as_ref();
             let Some(session) = tls.and_then(|accept| accept(host)) else {
-                return self.refuse(socket, " (TLS; if this is Kafka, add --tls)");
+                return self.refuse(socket, " (TLS; if this is Kafka, set `tls = true`)");
             };
             self.tls_sessions.insert(socket, session);
             return self.receive(socket, sent.into(), cx);
@@ -458,7 +462,7 @@ impl Bridge {
             Some(Peer::Report { due, .. }) if *due <= self.now => self.close(socket),
             Some(Peer::Dependency(connection)) => {
                 let reaction = connection.poll(self.now);
-                self.killed_at = self.killed_at.or(reaction.kills_at);
+                self.killed_at = Instant::earliest([self.killed_at, reaction.kills_at]);
                 self.send(socket, reaction.bytes);
                 if reaction.closes {
                     self.close(socket);
@@ -570,7 +574,7 @@ impl Machine for Bridge {
         let setup = self.setup.clone();
         self.now = cx.now();
         setup.journal.borrow_mut().now = self.now;
-        let had_fault = setup.journal.borrow().calls.injected.is_some();
+        let earlier_faults = setup.journal.borrow().calls.injected.len();
 
         let application = &setup.application;
         match input {
@@ -607,7 +611,7 @@ impl Machine for Bridge {
         }
 
         let journal = setup.journal.borrow();
-        if !had_fault && let Some(injected) = &journal.calls.injected {
+        for injected in &journal.calls.injected[earlier_faults..] {
             cx.emit(NodeEvent::logged(format!("fault: {}", injected.fault)));
         }
         if let Some(problem) = &journal.problem {
@@ -643,6 +647,9 @@ impl Drop for Bridge {
         for line in self.process.take().map(CachedProcess::kill).unwrap_or_default() {
             self.record_line(&line);
         }
+        // A slow side effect ends with its process.
+        let now = self.now;
+        self.peers.retain(|_, peer| !matches!(peer, Peer::Report { due, .. } if *due > now));
         while let Some((&socket, _)) = self.peers.first_key_value() {
             self.remove(socket);
         }

@@ -6,9 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use report::application::{ApplicationReport, CallSite};
 use report::style::first_names;
 
+use crate::activity;
 use crate::call::CallKind;
+use crate::contract::Expected;
 use crate::journal::Journal;
-use crate::observation::Expected;
+use crate::observation::Observation;
 use crate::results::{ResultItem, Sink};
 use crate::setup::RunSetup;
 
@@ -91,8 +93,7 @@ fn call_sites(
 
     let mut sites = BTreeMap::new();
     for (name, indexes) in &by_name {
-        // SQLite's checkpoints and shared memory only repeat what is committed in its log.
-        if by_name.contains_key(&format!("{}-wal", name.trim_end_matches("-shm"))) {
+        if by_name.contains_key(&activity::write_ahead_log(name)) {
             continue;
         }
 
@@ -131,13 +132,11 @@ fn call_sites(
 
             // One input's worth of consecutive calls is always selected.
             if is_new_context || is_new_path || position < first + repetitions {
-                let kind = &journal.calls.records[*index].kind;
-                let nth = position as u64 + 1;
                 // The calls for each input come before those of the initialisation.
                 let is_initialisation = busy < 3;
                 sites.insert(
                     (is_initialisation, *index),
-                    CallSite::new((*name).clone(), nth, kind.is_file(), kind.is_row_statement()),
+                    activity::call_site(&journal.calls.records[*index]),
                 );
             }
         }
@@ -173,7 +172,7 @@ fn unread_writes<'j>(journal: &'j Journal, commands: &[String]) -> BTreeSet<&'j 
 
 pub fn describe(
     setup: &RunSetup,
-    results: &[ResultItem],
+    observation: &Observation,
     expected: Option<&Expected>,
     report: &mut ApplicationReport,
 ) {
@@ -181,9 +180,11 @@ pub fn describe(
     let journal = setup.journal.borrow();
     let gaps = &mut report.not_verified;
     match expected {
-        Some(Expected { baseline, .. }) => {
-            report.verified.clone_from(&baseline.verified);
-            gaps.clone_from(&baseline.not_verified);
+        Some(expected) => {
+            if expected.problems.is_empty() && expected.weaknesses.is_empty() {
+                report.verified.clone_from(&expected.verified);
+            }
+            gaps.clone_from(&expected.not_verified);
         }
         None => {
             if let Some(topic) = &application.results.output {
@@ -193,9 +194,10 @@ pub fn describe(
         }
     }
 
+    report.activity = activity::describe(application, &observation.inputs, &journal);
     report.calls = call_sites(
         &journal,
-        results,
+        &observation.results,
         report.records as usize,
         application.input.samples.len(),
         gaps,
@@ -217,6 +219,7 @@ pub fn describe(
     }
     let idle =
         journal.consumption.other_inputs.iter().filter(|topic| !setup.is_result_topic(topic));
+    let idle = idle.filter(|topic| !application.input.preloaded_topics().contains(topic.as_str()));
     if let Some(names) = list(idle) {
         gaps.push(format!("input from {names}"));
     }
@@ -234,12 +237,17 @@ pub fn describe(
             application.input.samples.len() > REPETITIONS_MAX,
             "faults for more than 12 of the samples",
         ),
+        (application.results.dead_letters.is_some(), "changed or repeated dead letters"),
         (!application.results.is_exactly_once, "duplicates (--guarantee)"),
         (
-            application.input.has_tombstones && application.input.keys.is_none(),
-            "what tombstones delete (--keys)",
+            !application.results.is_in_order && application.input.http.is_none(),
+            "order (--in-order)",
         ),
-        (has_topic && !application.input.has_tombstones, "tombstones (--tombstones)"),
+        (
+            application.input.has_tombstones && application.input.keys.is_none(),
+            "what tombstones delete (`keys`)",
+        ),
+        (has_topic && !application.input.has_tombstones, "`tombstones`"),
         (
             application.has_input() && !application.input.has_malformed_record,
             "bad input (--malformed)",

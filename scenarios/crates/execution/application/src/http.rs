@@ -130,10 +130,11 @@ impl HttpResponse {
 pub fn respond(request: &HttpRequest, status: u16, body: &str) -> Vec<u8> {
     let phrase = if status == 200 { "OK" } else { "Error" };
     let connection = if request.closes { "Connection: close\r\n" } else { "" };
+    let retry = if status == 429 { "Retry-After: 1\r\n" } else { "" };
     let length = body.len();
     let body = if request.method == "HEAD" { "" } else { body };
     format!(
-        "HTTP/1.1 {status} {phrase}\r\nContent-Type: application/json\r\n{connection}\
+        "HTTP/1.1 {status} {phrase}\r\nContent-Type: application/json\r\n{connection}{retry}\
          Content-Length: {length}\r\n\r\n{body}"
     )
     .into()

@@ -17,6 +17,8 @@ const IN_FLIGHT_MAX: usize = 32;
 pub struct HttpLoad {
     pub queue: VecDeque<u64>,
     pub interval: Duration,
+    /// The number of samples, which the requests use in rotation.
+    pub samples: u64,
     pub last_sent_at: Instant,
     /// The id of the first request after the faults, once they have ended.
     pub first_final_id: Option<u64>,
@@ -64,9 +66,12 @@ impl HttpLoad {
         }
     }
 
-    /// Whether the service has accepted a request that was sent after the faults.
+    /// Whether the service has accepted requests after the faults, for every sample that it had
+    /// accepted before.
     pub fn has_recovered(&self) -> bool {
-        self.first_final_id.is_some_and(|first| self.accepted.last() >= Some(&first))
+        let Some(first) = self.first_final_id else { return false };
+        let again = BTreeSet::from_iter(self.accepted.range(first..).map(|id| id % self.samples));
+        !again.is_empty() && self.accepted.iter().all(|id| again.contains(&(id % self.samples)))
     }
 }
 

@@ -4,22 +4,21 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use kafka_wire::id::Offset;
-use machine::{Duration, Instant};
+use kafka_wire::id::{Offset, TopicPartition};
+use machine::Instant;
+use report::activity::Operation;
 use report::application::{ClientProfile, OutputLine};
 use report::time::duration;
 use scenario::application::Application;
-use scenario::application_io::{CallAction, CallFault};
+use scenario::application_io::CallAction;
 
-use crate::call::{CallKind, CallSummary};
+use crate::call::CallSummary;
+use crate::call_log::{CallLog, Signal};
 use crate::client_bugs::{ClientBug, ClientBugDetector};
 use crate::http::HttpRequest;
 use crate::ids;
 use crate::results::{ResultItem, Sink};
 
-/// Long enough for two auto-commits.
-pub(crate) const HANG_TIME: Duration = Duration::from_secs(12);
-const OUTAGE_TIME: Duration = Duration::from_secs(60);
 /// The maximum number of output lines kept. The oldest are dropped first.
 const OUTPUT_LINES_MAX: usize = 5_000;
 
@@ -40,8 +39,14 @@ pub struct Journal {
     pub(crate) now: Instant,
     /// The highest id of any input so far, or 0.
     pub last_id: u64,
+    /// The id of the first input after the faults, once they have ended.
+    pub first_final_id: Option<u64>,
     pub network: NetworkUse,
     pub calls: CallLog,
+    /// The process and the time of each Produce and OffsetCommit request, and of the first request
+    /// of any other API.
+    pub(crate) requests: BTreeMap<Operation, Vec<(usize, Instant)>>,
+    dead_letters: Option<String>,
     /// Whether SIGTERM ended a wrapper process instead of reaching the application.
     pub(crate) has_missed_sigterm: bool,
     /// The topics and HTTP calls that the application wrote to, but that are not verified.
@@ -61,27 +66,54 @@ pub struct Journal {
 #[derive(Default)]
 pub struct Consumption {
     /// The offset after the last batch that the application received from each input partition.
-    pub fetched_until: BTreeMap<i32, Offset>,
+    pub fetched_until: BTreeMap<TopicPartition, Offset>,
     /// The time of the application's first fetch from each input partition.
-    pub first_fetches: BTreeMap<i32, Instant>,
+    pub first_fetches: BTreeMap<TopicPartition, Instant>,
     /// The process and the offset of the last fetch from each input partition.
-    pub(crate) last_fetches: BTreeMap<i32, (usize, Offset)>,
+    pub(crate) last_fetches: BTreeMap<TopicPartition, (usize, Offset)>,
     /// The processes that have received each input batch, by partition and base offset.
-    pub(crate) readers: BTreeMap<(i32, Offset), Vec<usize>>,
+    pub(crate) readers: BTreeMap<(TopicPartition, Offset), Vec<usize>>,
     /// The topics besides the input that the application fetched from.
     pub(crate) other_inputs: BTreeSet<String>,
-    pub(crate) has_asked_for_log_end: bool,
-    /// The highest offset that the application has tried to commit for each input partition.
-    pub(crate) highest_commits: BTreeMap<i32, Offset>,
-    /// The successful non-transactional offset commits for the input topic.
+    /// The topics whose log end offset the application has requested.
+    pub(crate) log_end_requests: BTreeSet<String>,
+    /// The topics of each group, with the time at which it first read or committed their offsets.
+    pub groups: BTreeMap<String, BTreeMap<String, Instant>>,
+    /// The highest offset that each group has tried to commit for each input partition.
+    pub(crate) highest_commits: BTreeMap<(String, TopicPartition), Offset>,
+    /// The successful non-transactional offset commits for the input topics.
     pub(crate) commits: Vec<Commit>,
     /// The offset commits that got no response, and may have been applied.
     pub(crate) commits_in_doubt: Vec<Commit>,
     /// The last offset sent in a transaction, keyed by input partition.
-    pub(crate) transactional_offsets: BTreeMap<i32, Offset>,
+    pub(crate) transactional_offsets: BTreeMap<TopicPartition, Offset>,
     /// Whether the application sent offsets to a transaction without its group generation
     /// (KIP-447).
     pub(crate) has_unfenced_commit: bool,
+}
+
+impl Consumption {
+    pub(crate) fn add_group(&mut self, group: &str, topic: &str, now: Instant) {
+        self.groups.entry(group.to_owned()).or_default().entry(topic.to_owned()).or_insert(now);
+    }
+
+    pub(crate) fn groups_of(&self, topic: &str) -> Vec<&str> {
+        let groups = self.groups.iter().filter(|(_, topics)| topics.contains_key(topic));
+        groups.map(|(group, _)| group.as_str()).collect()
+    }
+
+    /// Whether several groups consume the topic. Neither a fetch nor a result shows its group.
+    pub(crate) fn is_shared(&self, topic: &str) -> bool {
+        self.groups_of(topic).len() > 1
+    }
+
+    /// The offset up to which every group of the topic has tried to commit.
+    pub(crate) fn committed_by_all(&self, partition: &TopicPartition) -> Option<&Offset> {
+        let groups = self.groups_of(&partition.topic).into_iter();
+        groups
+            .map(|group| self.highest_commits.get(&(group.to_owned(), partition.clone())))
+            .min()?
+    }
 }
 
 /// The results that the application sent or reported.
@@ -100,18 +132,6 @@ pub struct ResultLog {
     pub last_new_at: Instant,
 }
 
-/// The application's calls to its dependencies, and the fault in one of them.
-#[derive(Default)]
-pub struct CallLog {
-    /// The calls and file changes since the application started working.
-    pub records: Vec<CallRecord>,
-    /// The index of the last call that contained each input id.
-    pub(crate) last_by_input: BTreeMap<String, usize>,
-    /// The fault to inject.
-    pending_fault: Option<PendingFault>,
-    pub injected: Option<InjectedFault>,
-}
-
 /// The HTTP calls that can be repeated without duplicating a result.
 #[derive(Default)]
 pub(crate) struct Idempotence {
@@ -119,7 +139,9 @@ pub(crate) struct Idempotence {
     pub(crate) sinks: BTreeSet<Sink>,
     /// The idempotency key with which each input was sent, if an earlier call had the same key.
     pub(crate) repeated_keys: BTreeMap<String, String>,
-    /// The last body that was sent to each resource with PUT or DELETE, and the idempotency keys.
+    /// An idempotency key with which different requests were sent.
+    pub(crate) shared_key: Option<String>,
+    /// The last request for each resource, and for each idempotency key.
     calls: BTreeMap<String, Vec<u8>>,
 }
 
@@ -134,31 +156,6 @@ pub struct NetworkUse {
     pub(crate) redirected: BTreeSet<String>,
     pub(crate) dropped_udp_ports: BTreeSet<u16>,
     pub(crate) rejected_apis: BTreeSet<String>,
-}
-
-pub struct CallRecord {
-    pub(crate) name: String,
-    pub(crate) kind: CallKind,
-    pub(crate) process: usize,
-    pub at: Instant,
-    pub(crate) fault: Option<CallAction>,
-    /// The input that this call, or the last one with an id, refers to.
-    pub(crate) input: Option<u64>,
-}
-
-struct PendingFault {
-    fault: CallFault,
-    /// The number of calls so far with the name in `fault`.
-    matching_calls: u64,
-}
-
-pub struct InjectedFault {
-    pub(crate) fault: CallFault,
-    pub(crate) call_kind: CallKind,
-    pub(crate) process: usize,
-    target: String,
-    pub at: Instant,
-    pub until: Instant,
 }
 
 #[derive(Default)]
@@ -222,7 +219,8 @@ pub(crate) enum Claim {
 pub(crate) struct Commit {
     pub process: usize,
     pub sent_at: Instant,
-    pub partition: i32,
+    pub group: String,
+    pub partition: TopicPartition,
     pub offset: Offset,
 }
 
@@ -233,9 +231,12 @@ impl ProcessRecord {
 }
 
 impl Journal {
-    pub(crate) fn new(fault: Option<CallFault>) -> Self {
-        let pending_fault = fault.map(|fault| PendingFault { fault, matching_calls: 0 });
-        Self { calls: CallLog { pending_fault, ..CallLog::default() }, ..Self::default() }
+    pub(crate) fn new(application: &Application) -> Self {
+        Self {
+            calls: CallLog::new(application.process.call_faults.clone()),
+            dead_letters: application.results.dead_letters.clone(),
+            ..Self::default()
+        }
     }
 
     /// Called before an input is sent.
@@ -253,79 +254,79 @@ impl Journal {
         now: Instant,
     ) -> Option<CallAction> {
         let has_started = self.last_id > 0 || !self.results.by_id.is_empty();
+        if !has_started {
+            self.calls.startup_names.insert(call.name.clone());
+        }
         if !has_started || self.stopped_at.is_some() {
             return None;
         }
 
-        // An outage affects every call to its target, not only the one that started it.
-        let mut action = None;
-        if let Some(injected) = &self.calls.injected
-            && injected.fault.action == CallAction::Outage
-            && injected.target == target
-            && now < injected.until
-        {
-            action = Some(CallAction::Outage);
-        }
-
-        if let Some(pending) = &mut self.calls.pending_fault
-            && pending.fault.call == call.name
-        {
-            pending.matching_calls += 1;
-        }
-        let due =
-            self.calls.pending_fault.take_if(|pending| pending.matching_calls >= pending.fault.nth);
-        if let Some(PendingFault { fault, .. }) = due {
-            assert!(self.calls.injected.is_none(), "a run has at most one call fault");
-            action = Some(fault.action);
-            let until = match fault.action {
-                CallAction::Hang => now + HANG_TIME,
-                CallAction::Outage => now + OUTAGE_TIME,
-                _ => now,
-            };
-            self.calls.injected = Some(InjectedFault {
-                fault,
-                call_kind: call.kind.clone(),
-                process,
-                target: target.to_owned(),
-                at: now,
-                until,
-            });
-        }
-
         let ids = ids::find(request, self.last_id);
-        // A call without an id, such as COMMIT, belongs to the input of the previous call.
-        let input = ids.first().copied().or(self.calls.records.last().and_then(|call| call.input));
+        let input = ids.first().copied();
         for id in ids {
             if self.calls.last_by_input.insert(id.to_string(), self.calls.records.len()).is_none() {
                 self.last_progress_at = now;
             }
         }
-        self.calls.records.push(CallRecord {
-            name: call.name.clone(),
-            kind: call.kind.clone(),
-            process,
-            at: now,
-            fault: action,
-            input,
-        });
-        action
+        self.end_abandoned_faults(now);
+        self.calls.add(process, target, call, input, &self.client, now)
     }
 
-    /// Whether the injected fault is in one of this process's calls.
+    /// Ends the lasting faults at which the application has given up. A commit does not show that,
+    /// because the input may be waiting in a retry topic.
+    fn end_abandoned_faults(&mut self, now: Instant) {
+        use CallAction::*;
+        for injected in self.calls.injected.iter_mut().filter(|injected| now < injected.until) {
+            if injected.fault.action == ShortOutage {
+                continue;
+            }
+            let input = self.calls.records[injected.record].input;
+            let result = input.and_then(|id| self.results.by_id.get(&id.to_string()));
+            let has_dead_letter = result.iter().flat_map(|result| &result.writes).any(|write| {
+                write.at > injected.at && self.dead_letters.as_deref() == Some(&*write.topic)
+            });
+            let has_signal =
+                matches!(injected.fault.action, Hang | Pause | OutageThenKill | OutageThenStop);
+            if self.processes[injected.process].ended_at.is_some() || has_dead_letter && !has_signal
+            {
+                injected.until = now;
+            }
+        }
+    }
+
+    /// Advances the call faults, and returns the signals that are due, each with a node name.
+    pub fn poll_call_faults(&mut self, now: Instant) -> Vec<(String, Signal)> {
+        self.end_abandoned_faults(now);
+        let mut signals = Vec::new();
+        for injected in &mut self.calls.injected {
+            if let Some(signal) = injected.take_signal(now) {
+                signals.push((self.processes[injected.process].node.clone(), signal));
+            }
+        }
+        signals
+    }
+
+    /// Describes the faults that were injected into calls.
+    pub(crate) fn call_faults(&self) -> Vec<String> {
+        let injected = self.calls.injected.iter();
+        injected.map(|fault| fault.describe(self.processes[fault.process].exit.is_some())).collect()
+    }
+
+    /// Whether a fault was injected into one of this process's calls.
     pub(crate) fn has_fault_in(&self, process: usize) -> bool {
-        self.calls.injected.as_ref().is_some_and(|injected| injected.process == process)
+        self.calls.injected.iter().any(|injected| injected.process == process)
     }
 
     /// Records a successful HTTP call, unless it only reads or is an idempotent repetition.
     pub(crate) fn add_http_result(
         &mut self,
-        name: &str,
+        result: ResultItem,
         request: &HttpRequest,
         application: &Application,
         now: Instant,
     ) {
         let HttpRequest { method, path, body, idempotency_key, .. } = request;
-        let result = ResultItem::of_request(name, request, self.last_id);
+        let name = result.sink.to_string();
         if ["GET", "HEAD", "OPTIONS"].contains(&method.as_str())
             || !application.has_input()
             || !result.sink.is_verified(application)
@@ -335,15 +336,25 @@ impl Journal {
         }
 
         let calls = &mut self.idempotence.calls;
+        let content = [method.as_bytes(), path.as_bytes(), body].concat();
         let is_repetition = match idempotency_key {
-            Some(key) => calls.insert(format!("{name} {key}"), Vec::new()).is_some(),
-            None if method == "PUT" || method == "DELETE" => {
-                self.idempotence.sinks.insert(result.sink.clone());
-                calls.insert(format!("{name} {path}"), body.clone()).as_ref() == Some(body)
+            Some(key) => {
+                let earlier = calls.insert(format!("{name} {key}"), content.clone());
+                if earlier.as_ref().is_some_and(|earlier| *earlier != content) {
+                    self.idempotence.shared_key.get_or_insert_with(|| key.clone());
+                }
+                earlier.is_some()
             }
-            None => false,
+            None => {
+                let resource = format!("{} {path}", result.sink.store().unwrap_or_default());
+                let is_unchanged = calls.insert(resource, content.clone()) == Some(content);
+                let is_idempotent = method == "PUT" || method == "DELETE";
+                if is_idempotent {
+                    self.idempotence.sinks.insert(result.sink.clone());
+                }
+                is_idempotent && is_unchanged
+            }
         };
-
         if !is_repetition {
             self.complete(result, now);
         } else if let Some(key) = idempotency_key {
@@ -361,9 +372,10 @@ impl Journal {
     /// Whether the application may repeat a result long after it is complete: it does not know that
     /// a call has succeeded, or it may publish from an outbox or a retry topic.
     pub fn may_repeat_later(&self) -> bool {
-        let action = self.calls.injected.as_ref().map(|injected| injected.fault.action);
+        use CallAction::*;
+        let mut actions = self.calls.injected.iter().map(|injected| injected.fault.action);
         let has_queue = self.has_other_storage || !self.consumption.other_inputs.is_empty();
-        matches!(action, Some(CallAction::KillAfter | CallAction::LoseResponse))
+        actions.any(|action| matches!(action, KillAfter | LoseResponse | RespondLate | Pause))
             || has_queue && !self.results.acknowledged.is_empty()
     }
 

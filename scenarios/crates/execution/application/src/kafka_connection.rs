@@ -84,7 +84,7 @@ impl KafkaConnection {
             let mut journal = setup.journal.borrow_mut();
             match api_of(&frame) {
                 Some((Api::SaslHandshake, _)) => {
-                    return Err("uses SASL. Add its user with --user NAME:PASSWORD".to_owned());
+                    return Err("uses SASL. Add its NAME:PASSWORD to `users`".to_owned());
                 }
                 Some((api, version))
                     if api != Api::ApiVersions && !setup.api_versions.supports(api, version) =>
@@ -140,7 +140,12 @@ impl KafkaConnection {
                 if self.replace_addresses(&mut response, ports, setup) {
                     bytes = frames::encode_response(&response, &call.request);
                 }
+                let api = call.request.body.api();
                 reader.response(call, &response, &mut setup.journal.borrow_mut(), now);
+                let progress_at = setup.journal.borrow().last_progress_at;
+                if let Some(storm) = reader.storms.on_response(api, &response, progress_at, now) {
+                    setup.storm.get_or_init(|| storm);
+                }
             }
             responses.extend_from_slice(&bytes);
         }

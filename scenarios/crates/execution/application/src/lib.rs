@@ -4,7 +4,7 @@
 //!                       ┌─► dependencies ──────`results` command─────┐
 //! process ◄─sockets─► Bridge ◄─simulated TCP─► brokers ──read back──┤
 //!                       └─ requests, calls, lines ─► Journal ─► Observation ─► verdict
-//!                                         fault-free runs ─► Expected ─────────┘
+//!                               contract, fault-free runs ─► Expected ─────────┘
 //! ```
 //!
 //! Losses and duplicates are determined by comparing the final results with those of fault-free
@@ -16,13 +16,16 @@
 //! process, so the runner needs no second event loop. The journal is separate from the history, and
 //! no cluster invariant reads it.
 
-mod baseline;
-mod batches;
+mod activity;
 mod bridge;
 mod call;
+mod call_log;
 mod client_bugs;
+mod contract;
 mod coverage;
 mod dependencies;
+mod exact_json;
+mod feed;
 mod http;
 mod http_input;
 mod ids;
@@ -31,9 +34,11 @@ mod journal;
 mod kafka_connection;
 mod observation;
 mod output_lines;
-mod projection;
+mod postgres_clone;
+mod postgres_startup;
 mod reasons;
 mod remote_hosts;
+mod request_storm;
 mod results;
 mod schemas;
 mod script;
@@ -44,10 +49,14 @@ pub mod verdict;
 mod wire;
 
 pub use bridge::Bridge;
+pub use call_log::{Signal, beyond_session};
+pub use contract::{BaselineInput, Expected};
+pub use feed::{Feed, InputSequence};
 pub use ids::FIRST as FIRST_INPUT_ID;
-pub use input::{InputSequence, check_samples};
+pub use input::{InputSource, check_samples};
 pub use journal::Journal;
-pub use observation::{BaselineInput, Expected, Observation};
-pub use process::ProcessCache;
+pub use observation::Observation;
+pub use process::{Cancellation, ProcessCache};
 pub use remote_hosts::{RemoteHost, check_dependencies};
+pub use request_storm::RequestStorm;
 pub use setup::RunSetup;

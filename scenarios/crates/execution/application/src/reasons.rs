@@ -5,6 +5,7 @@ use machine::{Duration, Instant};
 use report::style::{format_length, pluralize};
 use scenario::application_io::CallAction;
 
+use crate::call::CallKind;
 use crate::journal::{Commit, Journal, ProcessRecord, Write, WriteState};
 use crate::observation::InputRecord;
 use crate::results::Sink;
@@ -56,16 +57,28 @@ fn has_failed(write: &Write) -> bool {
     matches!(write.state, WriteState::Unanswered | WriteState::Refused(_))
 }
 
+/// The commit after which every group that consumes the input's topic was past the input.
 pub fn first_commit_past<'j>(input: &InputRecord, journal: &'j Journal) -> Option<&'j Commit> {
-    journal.consumption.commits.iter().find(|commit| input.is_before(commit))
+    let mut behind = journal.consumption.groups_of(&input.partition.topic);
+    for commit in journal.consumption.commits.iter().filter(|commit| input.is_before(commit)) {
+        behind.retain(|group| *group != commit.group);
+        if behind.is_empty() {
+            return Some(commit);
+        }
+    }
+    None
 }
 
 /// Whether the last process to read the partition started after the record, and never received it.
+/// If several groups consume the topic, a fetch does not show that.
 pub fn was_skipped(input: &InputRecord, journal: &Journal) -> bool {
+    if journal.consumption.is_shared(&input.partition.topic) {
+        return false;
+    }
     let Some((process, position)) = journal.consumption.last_fetches.get(&input.partition) else {
         return false;
     };
-    let readers = journal.consumption.readers.get(&(input.partition, input.batch));
+    let readers = journal.consumption.readers.get(&(input.partition.clone(), input.batch));
     *position > input.offset && readers.is_none_or(|readers| !readers.contains(process))
 }
 
@@ -77,40 +90,104 @@ fn writes_to<'j>(sink: Option<&Sink>, id: &str, journal: &'j Journal) -> Vec<&'j
     }
 }
 
-/// Explains a loss by the fault that was injected into a call. `commit` is the first one that was
+/// What the application saw of a faulted call, unless the fault only interrupted its process.
+fn symptom(action: CallAction) -> Option<String> {
+    use CallAction::*;
+    Some(match (action, action.status()) {
+        (KillBefore | KillAfter | Hang | Pause, _) => return None,
+        (_, Some(status)) => format!("got status {status}"),
+        (Block, _) => "was blocked".to_owned(),
+        (RespondLate, _) => "had its response delayed".to_owned(),
+        _ => "failed".to_owned(),
+    })
+}
+
+fn is_unavailable(action: CallAction) -> bool {
+    use CallAction::*;
+    matches!(action, Fail | RepeatFail | Outage | ShortOutage | OutageThenKill | OutageThenStop)
+}
+
+/// Explains a loss by a call that had failed in the committing process before `commit`.
+fn from_failed_call(id: &str, commit: &Commit, journal: &Journal) -> Option<Reason> {
+    let failed = journal.calls.records.iter().filter(|call| {
+        call.process == commit.process
+            && call.at <= commit.sent_at
+            && call.fault.and_then(symptom).is_some()
+    });
+    // The last call for the record itself takes precedence.
+    let call = failed.max_by_key(|call| call.input == id.parse::<u64>().ok())?;
+    // If the record's own call succeeded, the commit may have been right, as with an outbox.
+    let own = journal.calls.last_by_input.get(id).map(|index| &journal.calls.records[*index]);
+    let is_unrelated = call.input != id.parse().ok() && own.is_some_and(|own| own.fault.is_none());
+    let node = committer(commit, journal);
+    let mut what = format!("`{}` {} at {}", call.name, symptom(call.fault?)?, time(call.at));
+    if call.kind == CallKind::Http && is_unavailable(call.fault?) {
+        what += " with status 503";
+    }
+    let committed = format!("committed past record {id} at {}", time(commit.sent_at));
+
+    let write = journal.writes_of(id).iter().rfind(|write| write.process == commit.process);
+    if let Some(write) = write.filter(|write| write.at >= call.at && has_failed(write)) {
+        let Write { topic, partition, .. } = write;
+        let response = response_to(write);
+        return Some(reason(
+            format!(
+                "{what}. The write to {topic}-{partition} then {response}, but {node} {committed}"
+            ),
+            "commit only after that write is acknowledged, and stop if it fails",
+        ));
+    }
+    let advice =
+        "commit a record only after its call succeeds: wait, retry, or exit without committing";
+    let mitigation = if is_unrelated { None } else { Some(advice) };
+    Some(Reason { text: format!("{what}, but {node} {committed}"), mitigation })
+}
+
+/// Explains a loss by the faults that were injected into calls. `commit` is the first one that was
 /// past the lost record.
 fn from_call_fault(id: &str, commit: &Commit, journal: &Journal) -> Option<Reason> {
-    let injected = journal.calls.injected.as_ref()?;
+    let injected = journal.calls.injected.last()?;
     let node = &journal.processes[injected.process].node;
     let call = &injected.fault.call;
     let at = time(injected.at);
     let is_committed_by_victim = commit.process == injected.process;
 
-    Some(match injected.fault.action {
-        CallAction::Fail | CallAction::Deadlock | CallAction::Outage | CallAction::LoseResponse
-            if is_committed_by_victim && commit.sent_at >= injected.at =>
-        {
-            reason(
-                format!(
-                    "`{call}` failed at {at}, but {node} committed past record {id} at {}",
-                    time(commit.sent_at)
-                ),
-                "retry a failed call until it succeeds, or exit without committing the record",
-            )
-        }
-        _ if is_committed_by_victim && injected.call_kind.is_file() => reason(
+    if let Some(reason) = from_failed_call(id, commit, journal) {
+        Some(reason)
+    } else if is_committed_by_victim && journal.calls.records[injected.record].kind.is_file() {
+        Some(reason(
             format!("{node} was interrupted at `{call}` at {at}, and has committed record {id}"),
             "commit only after writing, and replace a file by renaming a complete copy",
-        ),
-        _ if is_committed_by_victim => return None,
-        _ => reason(
+        ))
+    } else if is_committed_by_victim || commit.sent_at < injected.at {
+        None
+    } else {
+        Some(reason(
             format!(
                 "{node} was interrupted at `{call}` at {at}. Record {id} was delivered again, and \
                  was committed without its result"
             ),
             "if the application deduplicates, store the marker and the result in one transaction",
-        ),
-    })
+        ))
+    }
+}
+
+/// Explains a missing result of an input whose acknowledged records are all among the `stored`.
+pub fn unsent_result(
+    id: &str,
+    sink: Option<&Sink>,
+    stored: usize,
+    journal: &Journal,
+) -> Option<Reason> {
+    let writes = writes_to(sink, id, journal);
+    let acknowledged = writes.iter().filter(|write| write.state == WriteState::Acknowledged);
+    if acknowledged.count() > stored || writes.last()?.state != WriteState::Acknowledged {
+        return None;
+    }
+    let text = format!(
+        "every acknowledged result of record {id} is stored, but it has another one without faults"
+    );
+    Some(Reason { text, mitigation: None })
 }
 
 /// Explains why an HTTP request has no result.
@@ -121,13 +198,16 @@ pub fn lost_request(id: &str, sink: Option<&Sink>, is_accepted: bool, journal: &
             "store all results in one transaction, and publish events from an outbox table",
         );
     }
-    if let Some(reason) = from_writes(id, sink, journal) {
+    let write = writes_to(sink, id, journal).pop();
+    if !write.is_some_and(has_failed)
+        && let Some(reason) = from_writes(id, sink, journal)
+    {
         return reason;
     }
+    let outcome =
+        write.filter(|write| has_failed(write)).map_or("was not stored".to_owned(), response_to);
     reason(
-        format!(
-            "the service responded to request {id} with success, but its result was not stored"
-        ),
+        format!("the service responded to request {id} with success, but its result {outcome}"),
         "respond only after the result is acknowledged, and with an error if that fails",
     )
 }
@@ -191,18 +271,39 @@ fn from_writes(id: &str, sink: Option<&Sink>, journal: &Journal) -> Option<Reaso
     })
 }
 
-pub fn lost_result(
-    lost: &[&InputRecord],
-    sink: Option<&Sink>,
-    topic: &str,
-    journal: &Journal,
-) -> Reason {
+/// Lists the commits of all groups, because any of them may have owed the result.
+fn from_groups(input: &InputRecord, journal: &Journal) -> Reason {
+    let consumption = &journal.consumption;
+    let topic = &input.partition.topic;
+    let mut text = format!("several groups consume {topic}, and any of them may owe the result");
+    for group in consumption.groups_of(topic) {
+        let mut commits = consumption.commits.iter().filter(|commit| commit.group == group);
+        if let Some(commit) = commits.find(|commit| input.is_before(commit)) {
+            let at = time(commit.sent_at);
+            text += &format!("; group {group} committed past record {} at {at}", input.id);
+        }
+    }
+    Reason { text, mitigation: None }
+}
+
+/// The instance that sent a commit, and its group if the application has several.
+fn committer(commit: &Commit, journal: &Journal) -> String {
+    let node = &journal.processes[commit.process].node;
+    if journal.consumption.groups.len() > 1 {
+        return format!("{node} (group {})", commit.group);
+    }
+    node.clone()
+}
+
+pub fn lost_result(lost: &[&InputRecord], sink: Option<&Sink>, journal: &Journal) -> Reason {
     let first = lost[0];
     let id = &first.id;
     if let Some(reason) = from_writes(id, sink, journal) {
         return reason;
     }
-    if let (Some(Sink::Http(_)), Some(key)) = (sink, journal.idempotence.repeated_keys.get(id)) {
+    if let (Some(Sink::Http(_)) | None, Some(key)) =
+        (sink, journal.idempotence.repeated_keys.get(id))
+    {
         let text = format!("record {id} was sent with the idempotency key of another call: {key}");
         return reason(text, "derive the idempotency key from the record");
     }
@@ -210,14 +311,16 @@ pub fn lost_result(
     let readers = journal
         .consumption
         .readers
-        .get(&(first.partition, first.batch))
+        .get(&(first.partition.clone(), first.batch))
         .cloned()
         .unwrap_or_default();
     let commits = journal.consumption.commits.iter().chain(&journal.consumption.commits_in_doubt);
     let commit =
         commits.filter(|commit| first.is_before(commit)).min_by_key(|commit| commit.sent_at);
     let successor = commit.map_or(journal.processes.len() - 1, |commit| commit.process);
-    if journal.consumption.has_asked_for_log_end && !readers.contains(&successor) {
+    if journal.consumption.log_end_requests.contains(&*first.partition.topic)
+        && !readers.contains(&successor)
+    {
         let node = &journal.processes[successor].node;
         let text = format!("{node} started consuming at the log end, past record {id}");
         return reason(text, "resume from committed offsets, with auto.offset.reset=earliest");
@@ -228,6 +331,9 @@ pub fn lost_result(
             format!("the application moved past record {id} without producing a result for it");
         return Reason { text, mitigation: None };
     };
+    if journal.consumption.is_shared(&first.partition.topic) {
+        return from_groups(first, journal);
+    }
     if let Some(reason) = from_call_fault(id, commit, journal) {
         return reason;
     }
@@ -239,7 +345,7 @@ pub fn lost_result(
         let text = format!(
             "an earlier process read record {id} but neither finished nor committed it. {} wrote \
              no result for it either, and committed past it at {}",
-            process.node,
+            committer(commit, journal),
             time(commit.sent_at)
         );
         return reason(
@@ -266,32 +372,32 @@ pub fn lost_result(
     }
 
     // Without a more specific explanation, the commit came too early.
-    let mut early = early_commit(commit, lost, topic, journal);
+    let mut early = early_commit(commit, lost, journal);
     if commit.process + 1 < journal.processes.len() {
         early.text += &exit_description(process);
-    } else if sink.is_none() && writes.is_empty() && stored.is_none() {
-        early.text += &format!("; it never tried to write a result for record {id}");
-        early.mitigation = Some(
-            "commit only processed records. If the application skips such records intentionally, \
-             remove `one-result-per-input`",
+    } else if writes.is_empty() && stored.is_none() {
+        early.text = format!(
+            "{} committed past record {id} at {}, and never sent that result",
+            committer(commit, journal),
+            time(commit.sent_at)
         );
+        early.mitigation = Some(if sink.is_some() {
+            "look for code that skips a record, or ignores a failed or expired send"
+        } else {
+            "commit only processed records. If the application skips such records intentionally, \
+             list their sample in the contract's `filtered-samples`"
+        });
     }
     early
 }
 
-pub fn early_commit(
-    commit: &Commit,
-    inputs: &[&InputRecord],
-    topic: &str,
-    journal: &Journal,
-) -> Reason {
-    let Commit { process, sent_at, partition, offset } = *commit;
-    let covered =
-        inputs.iter().filter(|input| input.partition == partition && input.offset < offset);
+pub fn early_commit(commit: &Commit, inputs: &[&InputRecord], journal: &Journal) -> Reason {
+    let Commit { sent_at, partition, offset, .. } = commit;
+    let covered = inputs.iter().filter(|input| input.is_before(commit));
     let text = format!(
-        "{} committed offset {offset} for {topic}-{partition} at {}, while {} not yet acknowledged",
-        journal.processes[process].node,
-        time(sent_at),
+        "{} committed offset {offset} for {partition} at {}, while {} not yet acknowledged",
+        committer(commit, journal),
+        time(*sent_at),
         pluralize(covered.count() as u64, "earlier result was", "earlier results were"),
     );
 
@@ -357,8 +463,17 @@ fn retry(id: &str, journal: &Journal) -> Option<Reason> {
 fn commits_one_short(inputs: &[InputRecord], journal: &Journal) -> bool {
     journal.consumption.transactional_offsets.iter().any(|(partition, offset)| {
         let last = inputs.iter().rfind(|input| input.partition == *partition);
-        last.is_some_and(|input| input.offset == *offset && journal.is_completed(&input.id))
+        !journal.consumption.is_shared(&partition.topic)
+            && last.is_some_and(|input| input.offset == *offset && journal.is_completed(&input.id))
     })
+}
+
+/// Whether every group that consumes the input's topic commits offsets outside a transaction.
+fn commits_directly(input: &InputRecord, journal: &Journal) -> bool {
+    let commits = &journal.consumption.commits;
+    let groups = journal.consumption.groups_of(&input.partition.topic);
+    !groups.is_empty()
+        && groups.iter().all(|group| commits.iter().any(|commit| commit.group == *group))
 }
 
 pub fn duplicate(
@@ -390,7 +505,8 @@ pub fn duplicate(
 
     let is_transactional = journal.client.transactional_id.is_some();
     let has_input = !journal.consumption.first_fetches.is_empty();
-    if is_transactional && !journal.consumption.commits.is_empty() {
+    let input = inputs.iter().find(|input| input.id == id);
+    if is_transactional && input.is_some_and(|input| commits_directly(input, journal)) {
         let text = format!("{text}. Offsets are committed outside the transaction");
         reason(text, "use sendOffsetsToTransaction, with enable.auto.commit=false")
     } else if commits_one_short(inputs, journal) {
@@ -466,6 +582,7 @@ pub fn no_progress(journal: &Journal) -> Reason {
     }
 
     if let Some(process) = journal.processes.iter().find(|process| has_outlived_membership(process))
+        && journal.client.groups.len() == 1
         && let Some(interval) = journal.client.max_poll_interval_ms
         && journal.results.last_at > process.left_group_at
     {
@@ -489,14 +606,19 @@ pub fn no_progress(journal: &Journal) -> Reason {
         _ => format!("{node} is running but makes no progress"),
     };
 
-    if let Some(injected) = &journal.calls.injected
+    let has_quit = !last.got_sigterm && matches!(last.exit, Some((_, 0)));
+    let restart = "exit with an error, so that the process is restarted. If yours is restarted in \
+         any case, set `restart = \"always\"`";
+    if let Some(injected) = journal.calls.injected.last()
+        && let Some(symptom) = symptom(injected.fault.action)
         && injected.process + 1 == journal.processes.len()
     {
-        text += &format!(" after `{}` failed", injected.fault.call);
-        return reason(text, "reconnect and retry after a failed call, or exit with an error");
+        text += &format!(" after `{}` {symptom}", injected.fault.call);
+        let retry = "reconnect and retry after a failed call, or exit with an error";
+        return reason(text, if has_quit { restart } else { retry });
     }
     if let Some((api, code)) = last.last_error {
         text += &format!("; its last error was {} in response to {api}", error::name(code));
     }
-    Reason { text, mitigation: None }
+    Reason { text, mitigation: has_quit.then_some(restart) }
 }

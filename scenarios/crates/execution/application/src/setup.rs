@@ -1,50 +1,65 @@
 //! The state that all application processes of one run share, and the user's `reset` and `results`
 //! commands.
 
-use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::rc::{Rc, Weak};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
+use std::time::Duration;
 
 use history::History;
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::release::KafkaRelease;
 use machine::{Metric, Scrape};
-use process::{ProcessCache, RUN_DIRECTORY, Sandbox};
+use process::{Cancellation, ProcessCache, RUN_DIRECTORY, Sandbox};
 use scenario::application::Application;
 use scenario::application_io::{Dependency, Protocol};
 use scenario::application_secrets::{Secrets, expand_variables};
 
+use crate::feed::{Feed, InputSequence};
 use crate::http_input::HttpLoad;
 use crate::ids;
-use crate::input::{InputSequence, InputSource};
+use crate::input::InputSource;
 use crate::journal::Journal;
+use crate::postgres_clone::PostgresClone;
 use crate::remote_hosts::check_dependencies;
+use crate::request_storm::RequestStorm;
 use crate::results::{ResultItem, Sink};
-use crate::schemas::Registry;
-use crate::script;
+use crate::schemas::{OutputDecoder, Registry, Schema, load_output_schemas};
+use crate::script::{self, ScriptOutput};
 use crate::security::{self, CA_FILE, Security};
 
 const STATE_DIRECTORY: &str = "state";
+const INPUT_FILE: &str = "script-input";
 /// The number of ids to look for in the results that remain after a reset.
 const LEFTOVER_IDS: u64 = 2_000;
+/// The wall-clock limit for each of the user's scripts.
+const SCRIPT_TIME_MAX: Duration = Duration::from_secs(300);
+const TURN_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 type Turn = MutexGuard<'static, ()>;
 
-/// Waits until no run on another thread uses state outside its sandbox.
-fn take_turn() -> Rc<Turn> {
+/// Waits until no run on another thread uses state outside its sandbox. `None` if cancelled.
+fn take_turn(cancellation: &Cancellation) -> Option<Rc<Turn>> {
     static OUTSIDE_STATE: Mutex<()> = Mutex::new(());
     thread_local! {
         static HELD: RefCell<Weak<Turn>> = const { RefCell::new(Weak::new()) };
     }
     // A thread that already has the turn shares it, because locking again would deadlock.
     if let Some(turn) = HELD.with_borrow(Weak::upgrade) {
-        return turn;
+        return Some(turn);
     }
-    let turn = Rc::new(OUTSIDE_STATE.lock().unwrap_or_else(PoisonError::into_inner));
+    let turn = loop {
+        match OUTSIDE_STATE.try_lock() {
+            Ok(turn) => break Rc::new(turn),
+            Err(TryLockError::Poisoned(error)) => break Rc::new(error.into_inner()),
+            Err(TryLockError::WouldBlock) if cancellation.is_cancelled() => return None,
+            Err(TryLockError::WouldBlock) => std::thread::park_timeout(TURN_POLL_INTERVAL),
+        }
+    };
     HELD.set(Rc::downgrade(&turn));
-    turn
+    Some(turn)
 }
 
 pub(crate) fn expand(word: &str) -> Result<String, String> {
@@ -65,6 +80,8 @@ pub(crate) struct Resources {
     pub source: Arc<InputSource>,
     pub dependencies: Vec<Dependency>,
     pub security: Security,
+    pub database: Option<PostgresClone>,
+    output_schemas: BTreeMap<String, Schema>,
     env: Vec<(String, String)>,
 }
 
@@ -74,6 +91,11 @@ pub struct RunSetup {
     pub journal: RefCell<Journal>,
     pub http_load: RefCell<HttpLoad>,
     pub process_cache: RefCell<Option<Arc<ProcessCache>>>,
+    /// The request storm that ended this run or one of its baseline runs.
+    pub storm: OnceCell<RequestStorm>,
+    pub(crate) cancellation: Cancellation,
+    /// The first error from [`Self::check_cancelled`]. If set, the run cannot be evaluated.
+    pub interruption: OnceCell<String>,
     /// The client addresses of the brokers.
     pub(crate) brokers: Vec<String>,
     pub(crate) api_versions: ApiVersionRanges,
@@ -94,12 +116,16 @@ impl RunSetup {
         application: Application,
         brokers: Vec<String>,
         release: &'static KafkaRelease,
+        cancellation: Cancellation,
     ) -> Self {
         let mut setup = Self {
-            _turn: if application.has_outside_state() { Some(take_turn()) } else { None },
-            journal: Journal::new(application.process.call_fault.clone()).into(),
+            _turn: if application.has_outside_state() { take_turn(&cancellation) } else { None },
+            journal: Journal::new(&application).into(),
             http_load: RefCell::default(),
             process_cache: RefCell::default(),
+            storm: OnceCell::new(),
+            cancellation,
+            interruption: OnceCell::new(),
             brokers,
             api_versions: ApiVersionRanges::for_release(release),
             secrets: Secrets::of(&application),
@@ -116,6 +142,8 @@ impl RunSetup {
     }
 
     fn prepare(&mut self, release: &KafkaRelease) -> Result<(), Box<dyn std::error::Error>> {
+        // A cancelled run may not have the turn.
+        self.check_cancelled("startup")?;
         let application = &self.application;
         check_dependencies(application)?;
         let sandbox = Rc::new(Sandbox::new()?);
@@ -136,8 +164,21 @@ impl RunSetup {
         }
 
         let source = Arc::new(InputSource::new(application, self.registry.get_mut())?);
+        let output_schemas = load_output_schemas(application.contract())?;
         let security = security::of(application, release, &directory)?;
-        self.resources = Some(Resources { sandbox, source, dependencies, security, env });
+        let database = match &application.process.postgres_template {
+            Some(url) => Some(PostgresClone::create(&expand(url)?, &dependencies)?),
+            None => None,
+        };
+        self.resources = Some(Resources {
+            sandbox,
+            source,
+            dependencies,
+            security,
+            database,
+            output_schemas,
+            env,
+        });
 
         if let Some(script) = &application.process.reset {
             self.run_script("reset", script)?;
@@ -158,6 +199,23 @@ impl RunSetup {
     /// Ends the run as inconclusive. `problem` is phrased to follow the application's name.
     pub(crate) fn give_up(&self, problem: String) {
         self.journal.borrow_mut().problem.get_or_insert(self.secrets.mask(problem));
+    }
+
+    /// # Errors
+    /// The run is cancelled. The message names the `phase` in which that was first noticed.
+    pub fn check_cancelled(&self, phase: &str) -> Result<(), String> {
+        if !self.cancellation.is_cancelled() {
+            return Ok(());
+        }
+        let message = if self.cancellation.is_requested() {
+            format!("the test was interrupted during {phase}")
+        } else {
+            format!(
+                "the time limit expired during {phase}. Unless something hangs there, raise \
+                 --time-limit, or lower `records` or `recovers-within`"
+            )
+        };
+        Err(self.interruption.get_or_init(|| message).clone())
     }
 
     /// The prefix of a dependency's call names. If possible it omits the port, which may change
@@ -183,14 +241,15 @@ impl RunSetup {
         let journal = self.journal.borrow();
         let mut scrape = Scrape::new(Default::default(), false);
         scrape.add(Metric::ApplicationAcknowledged, journal.results.completed);
-        if let Some(group) = &journal.client.group {
-            let mut committed = 0;
-            for (id, _, offset) in history.kafka.groups.committed_offsets() {
-                if **id == **group {
-                    committed += offset.0;
+        if !journal.client.groups.is_empty() {
+            let mut lowest = BTreeMap::new();
+            for (id, partition, offset) in history.kafka.groups.committed_offsets() {
+                if journal.client.groups.contains(&**id) {
+                    let committed = lowest.entry(partition).or_insert(offset.0);
+                    *committed = offset.0.min(*committed);
                 }
             }
-            scrape.add(Metric::ApplicationCommitted, committed);
+            scrape.add(Metric::ApplicationCommitted, lowest.values().sum::<i64>());
         }
         if !journal.consumption.fetched_until.is_empty() {
             let ends = journal.consumption.fetched_until.values();
@@ -199,27 +258,51 @@ impl RunSetup {
         scrape
     }
 
+    pub fn source(&self) -> &InputSource {
+        &self.resources().source
+    }
+
+    /// The records to preload into each topic. Gives up if one cannot be encoded.
+    pub fn preloaded(&self) -> Vec<(&str, Feed)> {
+        let Some(resources) = &self.resources else { return Vec::new() };
+        let topics = resources.source.preloaded().unwrap_or_else(|error| {
+            self.give_up(format!("cannot be started: {error}"));
+            BTreeMap::new()
+        });
+        topics.into_iter().map(|(topic, messages)| (topic, Feed::preloaded(messages))).collect()
+    }
+
     /// Prepares inputs that are about to be sent. Returns `None` if one cannot be encoded.
-    pub fn inputs(&self, ids: Arc<[u64]>) -> Option<InputSequence> {
+    pub fn inputs(&self, ids: Arc<[u64]>) -> Option<Arc<InputSequence>> {
         let source = self.resources().source.clone();
-        let has_schema =
-            self.application.input.schema.is_some() || self.application.input.key_schema.is_some();
+        let has_schema = self.application.input.schema_files().next().is_some();
         if has_schema && let Some(error) = ids.iter().find_map(|id| source.message(*id).err()) {
             self.give_up(format!("has an invalid sample: {error}"));
             return None;
         }
-        Some(InputSequence { source, ids })
+        Some(InputSequence::new(source, ids))
     }
 
-    /// The environment variables that do not depend on the process. A program that is not contained
-    /// needs real paths.
-    pub(crate) fn variables(&self) -> Vec<(String, String)> {
-        let real = self.resources().sandbox.private_files().run_directory();
-        let directory = if self.application.process.has_real_clock {
-            real.clone()
+    /// The run's directory as its programs see it. One that is not contained needs the real path.
+    fn run_directory(&self) -> PathBuf {
+        if self.application.process.has_real_clock {
+            self.resources().sandbox.private_files().run_directory()
         } else {
             PathBuf::from(RUN_DIRECTORY)
-        };
+        }
+    }
+
+    pub(crate) fn decoder(&self) -> OutputDecoder<'_> {
+        OutputDecoder {
+            registry: self.registry.borrow(),
+            schemas: &self.resources().output_schemas,
+        }
+    }
+
+    /// The environment variables that do not depend on the process.
+    pub(crate) fn variables(&self) -> Vec<(String, String)> {
+        let real = self.resources().sandbox.private_files().run_directory();
+        let directory = self.run_directory();
         let state = directory.join(STATE_DIRECTORY).display().to_string();
         let mut variables = vec![("REHEARSAL_STATE".to_owned(), state)];
         if real.join(CA_FILE).exists() {
@@ -230,11 +313,46 @@ impl RunSetup {
         variables
     }
 
+    /// `key` names the script in errors.
+    fn execute(&self, key: &str, script: &str) -> Result<ScriptOutput, String> {
+        let sandbox = &self.resources().sandbox;
+        let database = self.resources().database.as_ref();
+        let limit = self.cancellation.with_limit(SCRIPT_TIME_MAX);
+        let output = script::run(
+            &expand(script)?,
+            self.variables(),
+            &self.application,
+            sandbox,
+            database,
+            &limit,
+        );
+        let is_late = limit.is_cancelled();
+        self.check_cancelled(&format!("the `{key}` command"))?;
+        if is_late {
+            return Err(format!("the `{key}` command did not finish within {SCRIPT_TIME_MAX:?}"));
+        }
+        output.map_err(|error| format!("the `{key}` command failed: {error}"))
+    }
+
+    /// Runs a script that reads `input`. Returns its exit code and all that it printed.
+    pub(crate) fn run_with_input(
+        &self,
+        key: &str,
+        script: &str,
+        input: &str,
+    ) -> Result<(i32, String), String> {
+        let real = self.resources().sandbox.private_files().run_directory();
+        std::fs::write(real.join(INPUT_FILE), input)
+            .map_err(|error| format!("cannot write the input of `{key}`: {error}"))?;
+        let file =
+            self.run_directory().join(INPUT_FILE).display().to_string().replace('\'', r"'\''");
+        let output = self.execute(key, &format!("exec < '{file}' >&2; {script}"))?;
+        Ok((output.exit_code, self.secrets.mask(output.stderr)))
+    }
+
     /// Returns the script's standard output.
     fn run_script(&self, key: &str, script: &str) -> Result<String, String> {
-        let sandbox = &self.resources().sandbox;
-        let output = script::run(&expand(script)?, self.variables(), &self.application, sandbox)
-            .map_err(|error| format!("the `{key}` command failed: {error}"))?;
+        let output = self.execute(key, script)?;
         if output.exit_code != 0 {
             return Err(format!(
                 "the `{key}` command failed with exit code {}: {:.500}",

@@ -2,12 +2,12 @@
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream, ToSocketAddrs};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
-const CLOSE_TIMEOUT: Duration = Duration::from_millis(100);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 const READ_BUFFER_BYTES: usize = 16 * 1024;
 
 pub struct Upstream {
@@ -60,6 +60,16 @@ impl Upstream {
         !self.is_closed
     }
 
+    /// Waits up to `patience`, which is not zero, for bytes or the end of the stream.
+    pub fn is_readable_within(&self, patience: Duration) -> bool {
+        let result = self
+            .stream
+            .set_nonblocking(false)
+            .and_then(|()| self.stream.set_read_timeout(Some(patience)))
+            .and_then(|()| self.stream.peek(&mut [0]));
+        result.is_ok()
+    }
+
     fn read_into(&mut self, buffer: &mut [u8], patience: Duration) -> io::Result<usize> {
         // The standard library rejects a read timeout of zero.
         self.stream.set_nonblocking(patience.is_zero())?;
@@ -72,7 +82,13 @@ impl Upstream {
     /// Waits until the server has closed its side too, and has therefore released its locks.
     pub fn close(mut self) {
         if self.stream.shutdown(Shutdown::Write).is_ok() {
-            self.read(CLOSE_TIMEOUT);
+            // Unread responses come before the end of the stream.
+            let started = Instant::now();
+            while let Some(remaining) = CLOSE_TIMEOUT.checked_sub(started.elapsed())
+                && self.read(remaining)
+            {
+                self.received.clear();
+            }
         }
     }
 }

@@ -4,15 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use invariants::InvariantDescription;
 use report::application::ApplicationReport;
-use report::style::{first_names, format_length, group_digits, pluralize};
+use report::style::{first_names, group_digits, pluralize};
 use scenario::application::Application;
 
-use crate::baseline::{ChangedResult, Differences};
+use crate::contract::{ChangedResult, Differences, Draft, Expected, run_check};
 use crate::coverage;
 use crate::journal::{Claim, Journal, WriteState};
-use crate::observation::{Expected, InputRecord, Observation};
+use crate::observation::{InputRecord, Observation};
 use crate::reasons::{self, Reason};
-use crate::results::{ResultItem, Sink};
+use crate::request_storm::{self, REQUEST_STORM};
+use crate::results::{ResultItem, Results, Sink, describe};
 use crate::setup::RunSetup;
 
 /// The advice for an application that cannot run on the simulated clock.
@@ -22,21 +23,21 @@ pub const REAL_CLOCK_HINT: &str = "That is not supported on the simulated clock.
 
 pub const LOST: InvariantDescription = InvariantDescription {
     name: "result-lost",
-    rule: "The application produces every result that it produces without faults.",
+    rule: "Every input has a result, and all the results that it has without faults.",
     explanation: "A result is a record that is visible to a read_committed consumer, a successful \
          HTTP call, a line that a `results` command prints, or a `rehearsal: done ID` line. A \
-         record in the dead-letter topic replaces the results of its input. Without an input, the \
-         output must contain every record that the application reported as sent, or that a broker \
-         acknowledged.",
+         record in the dead-letter topic replaces the results of its input, and the contract can \
+         declare a filter. Without an input, the output must contain every record that the \
+         application reported as sent, or that a broker acknowledged.",
     exemptions: &[],
     exempt_during: &[],
 };
 pub const CHANGED: InvariantDescription = InvariantDescription {
     name: "result-changed",
     rule: "The application's results have the same values as without faults.",
-    explanation: "Applies to the fields that are equal in two fault-free runs, and to the final \
-         values of aggregations. With at-least-once delivery, a change that duplicates could \
-         explain makes the run inconclusive.",
+    explanation: "Applies to every field that the contract does not declare as varying. With \
+         at-least-once delivery, a different result in addition to the right one makes the run \
+         inconclusive.",
     exemptions: &[],
     exempt_during: &[],
 };
@@ -52,7 +53,9 @@ pub const REORDERED: InvariantDescription = InvariantDescription {
     rule: "The application's results preserve the order of the input records.",
     explanation: "Applies only if the application guarantees ordering. The order is compared among \
          records that come from the same input partition and go to the same output partition. \
-         Only the first result of each record counts.",
+         Only the first result of each record counts, but each key or path must also end with the \
+         same result as without faults. With exactly-once processing, the latter applies to \
+         repeated PUT and DELETE calls even if ordering is not guaranteed.",
     exemptions: &[],
     exempt_during: &[],
 };
@@ -64,13 +67,12 @@ pub const ABORTED: InvariantDescription = InvariantDescription {
     exemptions: &[],
     exempt_during: &[],
 };
-pub const AT_RISK: InvariantDescription = InvariantDescription {
-    name: "result-at-risk",
-    rule: "The application commits an offset only after all earlier results are acknowledged.",
-    explanation: "A crash after an early commit would lose those results. An early commit is \
-         reported as a note instead of a failure if `allow-at-risk` is set, or if the \
-         application also writes to files, a database or unverified topics, because it may have \
-         stored the records there.",
+pub const REJECTED: InvariantDescription = InvariantDescription {
+    name: "result-rejected",
+    rule: "The contract's `check` command accepts the application's results.",
+    explanation: "The command replaces the comparison with the fault-free run. It is trusted only \
+         if it notices a removed and an altered result, and with exactly-once processing also a \
+         duplicated one.",
     exemptions: &[],
     exempt_during: &[],
 };
@@ -86,8 +88,8 @@ pub const RECOVERS: InvariantDescription = InvariantDescription {
     exempt_during: &[],
 };
 
-pub const INVARIANTS: [&InvariantDescription; 7] =
-    [&LOST, &CHANGED, &DUPLICATED, &REORDERED, &ABORTED, &AT_RISK, &RECOVERS];
+pub const INVARIANTS: [&InvariantDescription; 8] =
+    [&LOST, &CHANGED, &DUPLICATED, &REORDERED, &ABORTED, &REJECTED, &RECOVERS, &REQUEST_STORM];
 
 /// The maximum number of ids listed in a message.
 const IDS_MAX: usize = 5;
@@ -110,6 +112,8 @@ pub struct RunEnd<'a> {
 pub struct OutputVerdict {
     pub violations: Vec<(&'static InvariantDescription, String)>,
     pub inconclusive: Vec<String>,
+    /// The reasons why the contract allows no pass, although it can show definite failures.
+    pub contract_gaps: Vec<String>,
     pub report: ApplicationReport,
 }
 
@@ -126,8 +130,13 @@ pub fn evaluate(setup: &RunSetup, ending: &RunEnd<'_>) -> OutputVerdict {
 
     checker.describe_processes();
     match (ending.observation, ending.expected) {
+        _ if let Some(storm) = setup.storm.get() => {
+            let verdict = &mut checker.output_verdict;
+            verdict.violations.push((&REQUEST_STORM, storm.message(&application.name)));
+            verdict.report.mitigation = Some(request_storm::MITIGATION.to_owned());
+        }
         (Err(why), _) => checker.output_verdict.inconclusive.push(why.clone()),
-        (Ok(observation), Some(expected)) => checker.compare_with_baseline(observation, expected),
+        (Ok(observation), Some(expected)) => checker.apply_contract(observation, expected),
         (Ok(observation), None) => {
             checker.compare_with_claims(&ResultIds::of(&observation.results))
         }
@@ -135,11 +144,12 @@ pub fn evaluate(setup: &RunSetup, ending: &RunEnd<'_>) -> OutputVerdict {
 
     let mut verdict = checker.output_verdict;
     if let Ok(observation) = ending.observation {
-        coverage::describe(setup, &observation.results, ending.expected, &mut verdict.report);
+        coverage::describe(setup, observation, ending.expected, &mut verdict.report);
     }
 
-    let OutputVerdict { violations, inconclusive, report } = &mut verdict;
+    let OutputVerdict { violations, inconclusive, contract_gaps, report } = &mut verdict;
     let messages = violations.iter_mut().map(|(_, message)| message);
+    let messages = messages.chain(contract_gaps).chain(&mut report.contract_draft);
     for text in messages.chain(&mut *inconclusive).chain(&mut report.reason) {
         *text = setup.secrets.mask(std::mem::take(text));
     }
@@ -152,6 +162,9 @@ pub fn evaluate(setup: &RunSetup, ending: &RunEnd<'_>) -> OutputVerdict {
             report.mitigation = None;
         }
         match inconclusive.first_mut() {
+            Some(first) if !journal.network.rejected_apis.is_empty() => {
+                *first = format!("{obstacle}. Also, {first}")
+            }
             Some(first) => *first += &format!(". Note that {obstacle}"),
             None if !violations.is_empty() && !journal.network.rejected_apis.is_empty() => {
                 report.mitigation = Some(obstacle);
@@ -201,9 +214,9 @@ fn ids_of(inputs: &[&InputRecord]) -> Vec<String> {
 }
 
 /// Where a record comes from. Only records with the same source have an order.
-struct SourcePosition {
+struct SourcePosition<S> {
     /// An input partition, or the index of the process that sent the record.
-    source: i64,
+    source: S,
     position: i64,
 }
 
@@ -260,9 +273,7 @@ impl ResultChecker<'_> {
         report.has_real_clock = self.application.process.has_real_clock;
         report.escape = if journal.has_escaped { journal.problem.clone() } else { None };
         report.has_real_dependency = self.application.has_real_dependency();
-        report.call_fault = journal.calls.injected.as_ref().map(|injected| {
-            format!("{} at {}", injected.fault, format_length(injected.at.as_micros()))
-        });
+        report.call_faults = journal.call_faults();
         report.crashes = crashes;
         report.client = journal.client.clone();
         report.output = journal.output.iter().cloned().collect();
@@ -299,96 +310,203 @@ impl ResultChecker<'_> {
         }
     }
 
-    fn compare_with_baseline(&mut self, observation: &Observation, expected: &Expected) {
-        let Self { application, journal, .. } = *self;
-        let Observation { inputs, results: items, .. } = observation;
-        let baseline = &expected.baseline;
-        let results = ResultIds::of(items);
-
-        let mut sinks = BTreeMap::<_, Vec<_>>::new();
-        for item in items {
-            sinks.entry(&item.sink).or_default().push(item);
-        }
-        let counts = Vec::from_iter(
-            sinks
-                .iter()
-                .map(|(sink, items)| format!("{} in {sink}", group_digits(items.len() as u64))),
-        );
-        let counts =
-            if counts.is_empty() { "nothing".to_owned() } else { first_names(&counts, IDS_MAX) };
-        self.output_verdict.report.records = inputs.len() as u64;
-        self.output_verdict.report.summary =
-            format!("{} produced {counts}", pluralize(inputs.len() as u64, "input", "inputs"));
-        self.output_verdict.inconclusive.extend(baseline.problems.iter().cloned());
-        if items.is_empty() && baseline.verified.is_empty() {
+    fn apply_contract(&mut self, observation: &Observation, expected: &Expected) {
+        let inputs = &observation.inputs;
+        let results = expected.single_results(&observation.results);
+        let ids = ResultIds::of(results.values().flatten());
+        self.summarise(inputs, &results);
+        self.output_verdict.report.has_traced_results = ids.total() > 0;
+        self.output_verdict.inconclusive.extend(expected.problems.iter().cloned());
+        if results.is_empty() && expected.verified.is_empty() {
             return;
         }
 
-        let differences = expected.compare(self.setup, items);
+        let mut draft = expected.draft.clone();
+        match &self.application.contract().check {
+            Some(command) => self.ask_check_command(command, observation, &results),
+            None => self.compare_with_baseline(observation, &results, expected, &mut draft),
+        }
+        self.check_dead_letters(observation, expected);
+        let load = self.setup.http_load.borrow();
+        if self.ending.has_stalled {
+            let scope = if load.accepted.last() < load.first_final_id.as_ref() {
+                ""
+            } else {
+                " for some samples"
+            };
+            self.stall(format!("it accepted no further request{scope}"));
+        } else if let failed @ 1.. = load.sent.len() - load.accepted.len() {
+            self.note(format!(
+                "{failed} of {} requests failed, and need no result",
+                load.sent.len()
+            ));
+        }
+
+        let mut places = BTreeMap::new();
+        for input in inputs {
+            let place = SourcePosition { source: &input.partition, position: input.offset.0 };
+            places.insert(input.id.as_str(), place);
+        }
+        for (sink, items) in &results {
+            if !matches!(sink, Sink::Rows(_)) && !sink.is_dead_letters(self.application) {
+                self.check_order(&places, &ResultIds::of(items));
+            }
+        }
+        self.check_aborted(&observation.aborted, &ids);
+
+        if !self.output_verdict.violations.is_empty() {
+            return;
+        }
+        if self.journal.has_results_after_stop() && !expected.has_results_after_stop {
+            let why = "the application held back some results until it received SIGTERM. It may be \
+                 waiting for a full batch or a lock, or buffering its output";
+            self.output_verdict.inconclusive.push(why.to_owned());
+        }
+        if expected.problems.is_empty() {
+            self.report_contract_gaps(&draft, &expected.weaknesses);
+        }
+    }
+
+    fn summarise(&mut self, inputs: &[InputRecord], results: &Results) {
+        let mut counts = Vec::new();
+        for (sink, items) in results {
+            counts.push(format!("{} in {sink}", group_digits(items.len() as u64)));
+        }
+        let counts =
+            if counts.is_empty() { "nothing".to_owned() } else { first_names(&counts, IDS_MAX) };
+        let report = &mut self.output_verdict.report;
+        report.records = inputs.len() as u64;
+        report.summary =
+            format!("{} produced {counts}", pluralize(report.records, "input", "inputs"));
+    }
+
+    /// Reports the regular inputs that have a dead letter only in this run.
+    fn check_dead_letters(&mut self, observation: &Observation, expected: &Expected) {
+        let application = self.application;
+        let Some(topic) = &application.results.dead_letters else { return };
+        let [found, usual] = [&observation.results, &expected.results].map(|items| {
+            ResultIds::of(items.iter().filter(|item| item.sink.is_dead_letters(application)))
+        });
+        let mut ids = Vec::from_iter(found.counts.into_keys());
+        ids.retain(|id| usual.count(id) == 0 && self.irregularity(id).is_none());
+        let (Some(first), Some(last)) = (ids.first(), ids.last()) else { return };
+
+        let count = pluralize(ids.len() as u64, "record", "records");
+        let what = format!("{count} reached {topic} only in this run (first: {first})");
+        if last.parse().ok() >= self.journal.first_final_id {
+            self.output_verdict.inconclusive.push(format!(
+                "{what}, including {last}, which was sent after the faults. The application may \
+                 never recover"
+            ));
+        } else {
+            self.note(what);
+        }
+    }
+
+    /// A draft is offered only if it would be trusted.
+    fn report_contract_gaps(&mut self, draft: &Draft, weaknesses: &[String]) {
+        let OutputVerdict { contract_gaps, report, .. } = &mut self.output_verdict;
+        contract_gaps.extend_from_slice(weaknesses);
+        if weaknesses.is_empty() && !draft.reasons.is_empty() {
+            let whose =
+                if self.application.results.contract.is_some() { "your" } else { "the default" };
+            contract_gaps
+                .push(format!("{whose} contract does not fit: {}", draft.reasons.join("; ")));
+            report.contract_draft = Some(draft.contract.to_string());
+        }
+    }
+
+    fn ask_check_command(&mut self, command: &str, observation: &Observation, results: &Results) {
+        let objection = match run_check(self.setup, command, &observation.input_ids(), results) {
+            Ok(None) => return,
+            Ok(Some(objection)) => objection,
+            Err(error) => return self.output_verdict.inconclusive.push(error),
+        };
+        let message = format!("the `check` command rejected the results: {objection}");
+        if self.ending.blocker.is_some() || self.journal.client_bug().is_some() {
+            self.stall(message);
+        } else {
+            self.output_verdict.violations.push((&REJECTED, message));
+        }
+    }
+
+    fn compare_with_baseline(
+        &mut self,
+        observation: &Observation,
+        results: &Results,
+        expected: &Expected,
+        draft: &mut Draft,
+    ) {
+        let Self { application, journal, .. } = *self;
+        let differences = expected.compare(self.setup, results);
         for (sink, ids) in &differences.missing {
             let ids = self.without_diverted(sink, ids, &differences);
             self.check_missing(Some(sink), &ids, observation, expected);
         }
-        self.check_inputs_without_result(observation, expected, &results);
-        if self.ending.has_stalled {
-            self.stall("it accepted no further request".to_owned());
-        }
-        self.check_changes(&differences, observation, expected);
+        self.check_inputs_without_result(observation, expected);
 
-        let mut places = BTreeMap::new();
-        for input in inputs {
-            let place = SourcePosition { source: input.partition.into(), position: input.offset.0 };
-            places.insert(input.id.as_str(), place);
+        // A backlog after a fault may be the first occasion for a batch.
+        for sink in BTreeSet::from_iter(differences.changed.iter().map(|change| &change.sink)) {
+            draft.propose_batch(&sink.to_string(), results.get(sink).into_iter().flatten());
         }
-        for (sink, items) in sinks {
-            let in_sink = ResultIds::of(items);
-            let mut duplicated = differences.duplicated.get(sink).cloned().unwrap_or_default();
-            if baseline.is_traced(sink) && application.results.has_one_result_per_input {
-                duplicated
-                    .extend(in_sink.counts.keys().filter(|id| in_sink.count(id) > 1).cloned());
-                duplicated.sort();
-                duplicated.dedup();
-            }
-
-            // Repeating a PUT or DELETE is harmless, provided that it addresses the same resource.
-            let may_repeat =
-                journal.idempotence.sinks.contains(sink) && baseline.compares_exactly(sink, "path");
-            if !may_repeat {
-                self.check_duplicates(duplicated, Some(sink), inputs);
-            }
-            if baseline.is_traced(sink) && !matches!(sink, Sink::Rows(_)) {
-                self.check_order(&places, &in_sink);
-            }
-        }
-
-        self.check_aborted(&observation.aborted, &results);
-        if baseline.problems.is_empty() {
+        // Without a stable baseline, a difference proves nothing.
+        if expected.problems.is_empty() {
+            self.check_changes(&differences, observation, expected, draft);
             for (sink, ids) in &differences.unexpected {
-                self.check_unexpected(sink, ids, inputs, expected);
+                self.check_unexpected(sink, ids, &observation.inputs, expected);
             }
         }
+        let has_repeated_calls =
+            differences.duplicated.keys().any(|sink| journal.idempotence.sinks.contains(sink));
+        if application.results.is_in_order
+            || application.results.is_exactly_once && has_repeated_calls
+        {
+            self.check_last_results(
+                expected.overwritten(&observation.results),
+                &observation.inputs,
+            );
+        }
+        for (sink, ids) in differences.duplicated {
+            // Repeating a PUT or DELETE is harmless, provided that it addresses the same resource.
+            let may_repeat = journal.idempotence.sinks.contains(&sink)
+                && !draft.contract.output(&sink.to_string()).is_varying("path");
+            if !may_repeat && !sink.is_dead_letters(application) {
+                self.check_duplicates(ids, Some(&sink), &observation.inputs);
+            }
+        }
+
         if let Some(id) = differences.phantom {
             self.output_verdict.inconclusive.push(format!(
                 "request {id} failed and was not stored, but its record was published. Unless that \
                  is intended, publish from an outbox table"
             ));
         }
-        // An error report for a malformed input may have no id.
-        if !application.input.has_malformed_record && !application.input.has_tombstones {
-            self.output_verdict.inconclusive.extend(differences.strays);
-        }
+        self.output_verdict.inconclusive.extend(differences.strays);
+    }
 
-        if !self.output_verdict.violations.is_empty() {
-            return;
+    /// Each entry of `overwritten` has the results of one key, of which the last is outdated.
+    fn check_last_results(&mut self, overwritten: Vec<Vec<ResultItem>>, inputs: &[InputRecord]) {
+        for results in overwritten {
+            let ids = BTreeSet::from_iter(results.iter().flat_map(|item| &item.ids));
+            let sources = inputs.iter().filter(|input| ids.contains(&input.id));
+            // Inputs from different partitions have no order.
+            if BTreeSet::from_iter(sources.map(|input| &input.partition)).len() == 1
+                && let Some(last) = results.last()
+                && !last.sink.is_dead_letters(self.application)
+            {
+                let message = format!("an older result overwrote a newer one in {}", last.sink);
+                let text = format!(
+                    "{} was written after the result that is last without faults",
+                    describe(&last.fields())
+                );
+                return self.fail(&REORDERED, message, Reason { text, mitigation: None });
+            }
         }
-        if let Some(topic) = &application.input.topic {
-            self.check_commits(topic, inputs);
-        }
-        if journal.has_results_after_stop() && !expected.has_results_after_stop {
-            let why = "the application held back some results until it received SIGTERM. It may be \
-                 waiting for a full batch or a lock, or buffering its output";
-            self.output_verdict.inconclusive.push(why.to_owned());
-        }
+    }
+
+    /// Whether the application consumes this topic itself, so that its records are not final.
+    fn is_retry_topic(&self, sink: &Sink) -> bool {
+        matches!(sink, Sink::Topic(name) if self.journal.consumption.other_inputs.contains(name))
     }
 
     fn irregularity(&self, id: &str) -> Option<&'static str> {
@@ -404,11 +522,14 @@ impl ResultChecker<'_> {
     ) -> BTreeSet<String> {
         let mut rest = BTreeSet::from_iter(ids.iter().cloned());
         for (other, diverted) in &differences.unexpected {
+            if self.is_retry_topic(other) {
+                continue;
+            }
             if let Some(id) = rest.intersection(diverted).next() {
                 self.output_verdict.inconclusive.push(format!(
                     "record {id} has a result in {other} instead of {sink}. If that is a \
                      dead-letter topic, declare it with --dead-letters. To count the record as \
-                     lost, use --ignore '{other}'"
+                     lost, `ignore` that output in the contract"
                 ));
             }
             rest = &rest - diverted;
@@ -417,49 +538,19 @@ impl ResultChecker<'_> {
     }
 
     /// Handles the inputs for which the baseline has no result either.
-    fn check_inputs_without_result(
-        &mut self,
-        observation: &Observation,
-        expected: &Expected,
-        results: &ResultIds,
-    ) {
-        let Expected { baseline, unprocessed, .. } = expected;
-        let mut ids = Vec::from_iter(observation.inputs.iter().map(|input| input.id.clone()));
-        ids.retain(|id| self.irregularity(id).is_none());
-        let regular = ids.len();
-        ids.retain(|id| !baseline.expects_result_of(id));
-
-        let mut is_required = self.application.results.has_one_result_per_input;
-        if baseline.has_aggregates() && results.counts.is_empty() {
-            let found = observation.results.len();
-            if is_required && found < regular {
-                let text =
-                    "`one-result-per-input` is set, and the results contain no ids".to_owned();
-                let message = format!("{regular} inputs produced only {found} results");
-                self.fail(&LOST, message, Reason { text, mitigation: None });
+    fn check_inputs_without_result(&mut self, observation: &Observation, expected: &Expected) {
+        let results = ResultIds::of(&observation.results);
+        let mut missing = BTreeSet::new();
+        for InputRecord { id, .. } in &observation.inputs {
+            // A bad input needs no result, but the one that the application sent must arrive.
+            let is_owed = expected.owed.contains(id)
+                || self.journal.is_completed(id)
+                || self.irregularity(id).is_some() && !self.journal.writes_of(id).is_empty();
+            if is_owed && !expected.expects_result_of(id) && results.count(id) == 0 {
+                missing.insert(id.clone());
             }
-            // Without ids, the results can only be counted.
-            is_required = false;
-        } else if !ids.is_empty()
-            && !is_required
-            && !baseline.has_aggregates()
-            && baseline.problems.is_empty()
-        {
-            self.output_verdict.report.inputs_without_result = ids.len() as u64;
-            self.note(format!(
-                "{} of {regular} inputs have no result even without faults (ids: {}). If each \
-                 input needs one, use --one-result-per-input",
-                ids.len(),
-                first_names(&ids, IDS_MAX)
-            ));
         }
-
-        ids.retain(|id| results.count(id) == 0);
-        is_required &= !baseline.verified.is_empty();
-        let missing = ids
-            .into_iter()
-            .filter(|id| is_required || unprocessed.contains(id) || self.journal.is_completed(id));
-        self.check_missing(None, &missing.collect(), observation, expected);
+        self.check_missing(None, &missing, observation, expected);
     }
 
     /// The reason why a change may not be the application's fault, if there is one.
@@ -467,14 +558,25 @@ impl ResultChecker<'_> {
         if let Some(blocker) = &self.ending.blocker {
             Some(format!("However, {blocker}"))
         } else if has_other_inputs {
-            Some("That may be correct, because some inputs were rejected".to_owned())
-        } else if change.may_be_duplicate && !self.application.results.is_exactly_once {
+            let why = "That may be correct, because some inputs were rejected. A `check` command \
+                 can decide";
+            Some(why.to_owned())
+        } else if change.is_additional && !self.application.results.is_exactly_once {
             let why = "Processing an input twice could explain that, but so could a bug. Use \
-                 --guarantee exactly-once to require equal values, or --ignore FIELD";
+                 --guarantee exactly-once to forbid it, or the contract's `varying` or `check`";
             Some(why.to_owned())
         } else {
             None
         }
+    }
+
+    /// Whether a change in a sink could be due to a wrong proposal for how to read it.
+    fn rests_on_proposal(&self, sink: &Sink, draft: &Draft) -> bool {
+        let name = sink.to_string();
+        let declared = self.application.contract().output(&name);
+        let drafted = draft.contract.output(&name);
+        drafted.batch != declared.batch
+            || drafted.aggregate != declared.aggregate && !self.application.results.is_exactly_once
     }
 
     fn check_changes(
@@ -482,23 +584,23 @@ impl ResultChecker<'_> {
         differences: &Differences,
         observation: &Observation,
         expected: &Expected,
+        draft: &Draft,
     ) {
         let application = self.application;
-        let has_other_inputs =
-            differences.unexpected.keys().any(|sink| sink.is_dead_letters(application))
-                || application.input.http.is_some()
-                    && observation.inputs.len() != expected.accepted_inputs;
+        let mut dead_letters =
+            differences.unexpected.iter().filter(|(sink, _)| sink.is_dead_letters(application));
+        let has_other_inputs = dead_letters
+            .any(|(_, ids)| ids.iter().any(|id| self.irregularity(id).is_none()))
+            || application.input.http.is_some()
+                && observation.inputs.len() != expected.inputs.len();
 
+        let mut changes = Vec::from_iter(&differences.changed);
+        changes.retain(|change| !self.rests_on_proposal(&change.sink, draft));
         // A change that is certainly a failure takes precedence.
-        let certain = differences
-            .changed
-            .iter()
-            .find(|change| self.doubt_about(change, has_other_inputs).is_none());
-        let Some(change) = certain.or(differences.changed.first()) else {
-            return;
-        };
-
-        let ChangedResult { sink, id, description, may_be_duplicate } = change;
+        let certain =
+            changes.iter().find(|change| self.doubt_about(change, has_other_inputs).is_none());
+        let Some(change) = certain.or(changes.first()) else { return };
+        let ChangedResult { sink, id, description, .. } = change;
         if let Some(doubt) = self.doubt_about(change, has_other_inputs) {
             return self.output_verdict.inconclusive.push(format!("{description}. {doubt}"));
         }
@@ -508,30 +610,23 @@ impl ResultChecker<'_> {
             return self.stall(description.clone());
         }
 
-        if id.is_some() {
-            let same_sink = differences.changed.iter().filter(|other| other.sink == *sink);
-            let ids = same_sink.filter_map(|other| other.id.clone()).collect();
+        let text = description.clone();
+        if id.is_none() {
             let mitigation = Some(
-                "check for a fallback value, a skipped update or lost state. If faults may \
-                 change this field, exclude it with --ignore FIELD",
+                "store the state and the input offsets atomically, and resume from both. If \
+                 duplicates may change the aggregate, supply a `check` command",
             );
-            let reason = Reason { text: description.clone(), mitigation };
-            return self.fail_records(
-                &CHANGED,
-                ids,
-                &format!("have a different result in {sink}"),
-                reason,
-            );
+            let message = format!("the aggregate in {sink} differs from the fault-free one");
+            return self.fail(&CHANGED, message, Reason { text, mitigation });
         }
-
-        let text = if *may_be_duplicate {
-            "the difference is consistent with inputs that were counted twice"
-        } else {
-            "the difference is like that of a run with missing inputs"
-        };
-        let mitigation =
-            Some("store the state and the input offsets atomically, and resume from both");
-        self.fail(&CHANGED, description.clone(), Reason { text: text.to_owned(), mitigation });
+        let same_sink = changes.iter().filter(|other| other.sink == *sink);
+        let ids = same_sink.filter_map(|other| other.id.clone()).collect();
+        let mitigation = Some(
+            "check for a fallback value, a skipped update or lost state. If faults may change \
+             this field, declare it as `varying` in the contract",
+        );
+        let what = format!("have a different result in {sink}");
+        self.fail_records(&CHANGED, ids, &what, Reason { text, mitigation });
     }
 
     /// Handles the inputs that have a result in `sink` only in this run.
@@ -543,35 +638,31 @@ impl ResultChecker<'_> {
         expected: &Expected,
     ) {
         let application = self.application;
+        if sink.is_dead_letters(application) {
+            return;
+        }
         let regular = inputs
             .iter()
             .map(|input| &input.id)
-            .filter(|id| self.irregularity(id).is_none() && !expected.unprocessed.contains(*id));
-        let last = regular.clone().rfind(|id| expected.baseline.expects_result_of(id));
+            .filter(|id| self.irregularity(id).is_none() && !expected.owed.contains(*id));
+
         let ids = Vec::from_iter(regular.filter(|id| ids.contains(*id)).cloned());
         let Some(first) = ids.first() else { return };
 
         let count = pluralize(ids.len() as u64, "record", "records");
         let what = format!("{count} reached {sink} only in this run (first: {first})");
-        let other_inputs = &self.journal.consumption.other_inputs;
-        let is_retry_topic = matches!(sink, Sink::Topic(name) if other_inputs.contains(name));
-        if sink.is_dead_letters(application) && last.is_some_and(|id| ids.contains(id)) {
-            self.output_verdict.inconclusive.push(format!(
-                "{what}, including the last one, which was sent after the fault. The application \
-                 may never recover"
-            ));
-        } else if sink.is_dead_letters(application) || is_retry_topic {
+        if self.is_retry_topic(sink) {
             self.note(what);
         } else if application.results.is_exactly_once && sink.is_declared(application) {
             let text = format!("without faults, record {first} has no result in {sink}");
             let what = format!("have an unexpected result in {sink}");
             self.fail_records(&CHANGED, ids, &what, Reason { text, mitigation: None });
-        } else if expected.baseline.is_traced(sink) {
+        } else if expected.is_traced(sink) {
             let hint = "Check for a filter that lets records through after an error, or a skipped \
                  deletion. If that is intended, exclude the fault with --skip";
             self.output_verdict.inconclusive.push(format!("{what}. {hint}"));
         } else {
-            let hint = format!("If that is a correct reaction to a fault, use --ignore '{sink}'");
+            let hint = "If that is a correct reaction to a fault, `ignore` it in the contract";
             self.output_verdict.inconclusive.push(format!("{what}. {hint}"));
         }
     }
@@ -612,17 +703,21 @@ impl ResultChecker<'_> {
             return self.stall(format!("record {first} has no result{place}"));
         }
 
-        let Some(topic) = &self.application.input.topic else {
+        if self.application.input.topic.is_none() {
             let is_accepted = inputs.iter().any(|input| input.id == *first);
-            let reason = reasons::lost_request(first, sink, is_accepted, journal);
-            let what = format!("produced no result{place}");
+            let (lack, unsent) = self.describe_lack(first, sink, observation);
+            let reason =
+                unsent.unwrap_or_else(|| reasons::lost_request(first, sink, is_accepted, journal));
+            let what = format!("{lack}{place}");
             return self.fail_records(&LOST, Vec::from_iter(ids.clone()), &what, reason);
-        };
+        }
+        let topics = BTreeSet::from_iter(inputs.iter().map(|input| &*input.partition.topic));
+        let topic = Vec::from_iter(topics).join(" and ");
 
-        let owed = inputs.iter().filter(|input| {
-            ids.contains(&input.id) || expected.baseline.expects_result_of(&input.id)
-        });
-        let last_ids: BTreeMap<_, _> = owed.map(|input| (input.partition, &input.id)).collect();
+        let owed = inputs
+            .iter()
+            .filter(|input| ids.contains(&input.id) || expected.expects_result_of(&input.id));
+        let last_ids: BTreeMap<_, _> = owed.map(|input| (&input.partition, &input.id)).collect();
         let present = ResultIds::of(&observation.results);
         let missing = inputs.iter().filter(|input| ids.contains(&input.id));
 
@@ -636,10 +731,10 @@ impl ResultChecker<'_> {
                 || has_later_result
         });
 
-        if !lost.is_empty() {
-            let reason = reasons::lost_result(&lost, sink, topic, journal);
-            let what = format!("in {topic} produced no result{place}");
-            self.fail_records(&LOST, ids_of(&lost), &what, reason);
+        if let Some(InputRecord { id, .. }) = lost.first() {
+            let (lack, unsent) = self.describe_lack(id, sink, observation);
+            let reason = unsent.unwrap_or_else(|| reasons::lost_result(&lost, sink, journal));
+            self.fail_records(&LOST, ids_of(&lost), &format!("in {topic} {lack}{place}"), reason);
         }
 
         let Some(next) = waiting.first() else { return };
@@ -669,11 +764,22 @@ impl ResultChecker<'_> {
         self.output_verdict.report.failed_records.insert(RECOVERS.name, ids_of(&waiting));
     }
 
+    /// Says whether an input lacks all its results in a sink or only some, and explains the latter.
+    fn describe_lack(
+        &self,
+        id: &String,
+        sink: Option<&Sink>,
+        observation: &Observation,
+    ) -> (&'static str, Option<Reason>) {
+        let in_sink = observation.results.iter().filter(|item| Some(&item.sink) == sink);
+        match in_sink.filter(|item| item.ids.contains(id)).count() {
+            0 => ("produced no result", None),
+            stored => ("lack a result", reasons::unsent_result(id, sink, stored, self.journal)),
+        }
+    }
+
     /// Whether the application may have dropped the inputs on purpose, instead of being stuck.
     fn may_have_filtered(&self, inputs: &[&InputRecord]) -> bool {
-        if self.application.results.has_one_result_per_input {
-            return false;
-        }
         let Journal { processes, consumption, .. } = self.journal;
         let has_survived_faults = self.ending.is_faulted && self.output_verdict.report.crashes == 0;
         let has_run_until_sigterm =
@@ -719,7 +825,11 @@ impl ResultChecker<'_> {
     }
 
     /// `places` is keyed by id.
-    fn check_order(&mut self, places: &BTreeMap<&str, SourcePosition>, results: &ResultIds) {
+    fn check_order<S: Copy + Ord>(
+        &mut self,
+        places: &BTreeMap<&str, SourcePosition<S>>,
+        results: &ResultIds,
+    ) {
         if !self.application.results.is_in_order {
             return;
         }
@@ -748,39 +858,6 @@ impl ResultChecker<'_> {
         if let Some(first) = late.first() {
             let reason = reasons::late_result(first, self.journal);
             self.fail_records(&REORDERED, late, "were processed out of order", reason);
-        }
-    }
-
-    fn check_commits(&mut self, topic: &str, inputs: &[InputRecord]) {
-        let journal = self.journal;
-        let mut first_early_commit = None;
-        let mut at_risk = Vec::new();
-        for input in inputs {
-            if let Some(result) = journal.results.by_id.get(&input.id)
-                && let Some(completed_at) = result.completed_at
-                && let Some(commit) = reasons::first_commit_past(input, journal)
-                && commit.sent_at < completed_at
-            {
-                first_early_commit.get_or_insert(commit);
-                at_risk.push(input);
-            }
-        }
-
-        let Some(commit) = first_early_commit else { return };
-        let reason = reasons::early_commit(commit, &at_risk, topic, journal);
-        if self.application.results.allows_at_risk || journal.has_other_storage {
-            self.note(format!(
-                "{}. A crash would lose these records, unless the application stores them \
-                 elsewhere",
-                reason.text
-            ));
-        } else {
-            self.fail_records(
-                &AT_RISK,
-                ids_of(&at_risk),
-                "would have been lost in a crash",
-                reason,
-            );
         }
     }
 
@@ -813,7 +890,7 @@ impl ResultChecker<'_> {
                 duplicated.push(id.clone());
             }
             if let [only] = Vec::from_iter(senders)[..] {
-                places.insert(id.as_str(), SourcePosition { source: only as i64, position });
+                places.insert(id.as_str(), SourcePosition { source: only, position });
             }
         }
 

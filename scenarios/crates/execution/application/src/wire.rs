@@ -1,18 +1,21 @@
 //! Records the Kafka requests and responses of one process in the journal.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use kafka_proxy::frames::TopicNames;
 use kafka_wire::fetch::{FetchRequest, FetchResponse};
-use kafka_wire::id::{Offset, Uuid};
-use kafka_wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
+use kafka_wire::id::{Offset, TopicPartition, Uuid};
+use kafka_wire::messages::{OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest};
 use kafka_wire::produce::{ProduceRequest, ProduceResponse};
 use kafka_wire::{DecodedRequest, Request, Response, error, record_batch};
 use machine::{Duration, Instant};
-use scenario::application::Application;
+use report::activity::Operation;
 
 use crate::journal::{Commit, Journal, Write, WriteState};
+use crate::request_storm::StormDetector;
 use crate::results::{ResultItem, Sink, describe};
+use crate::setup::RunSetup;
 
 /// The ListOffsets timestamp that requests the log end offset.
 const LATEST: i64 = -1;
@@ -22,9 +25,10 @@ const ACKS_ALL: i16 = -1;
 const IDLE_AFTER: Duration = Duration::from_secs(1);
 
 pub struct WireReader {
-    application: Application,
+    setup: Rc<RunSetup>,
     process: usize,
     topics: TopicNames,
+    pub storms: StormDetector,
     /// The writes in each open transaction, keyed by transactional id.
     open_transactions: BTreeMap<String, Vec<SentRecord>>,
     /// The ids in the first record of each idempotent batch.
@@ -67,20 +71,29 @@ impl SentRecord {
     }
 }
 
-/// Counts a commit as progress if it is the highest for its partition.
-fn note_commit(partition: i32, offset: Offset, journal: &mut Journal, now: Instant) {
-    if journal.consumption.highest_commits.get(&partition) < Some(&offset) {
-        journal.consumption.highest_commits.insert(partition, offset);
+/// Counts a commit as progress if it is the highest for its group and partition.
+fn note_commit(
+    group: &str,
+    partition: &TopicPartition,
+    offset: Offset,
+    journal: &mut Journal,
+    now: Instant,
+) {
+    journal.consumption.add_group(group, &partition.topic, now);
+    let key = (group.to_owned(), partition.clone());
+    if journal.consumption.highest_commits.get(&key) < Some(&offset) {
+        journal.consumption.highest_commits.insert(key, offset);
         journal.last_progress_at = now;
     }
 }
 
 impl WireReader {
-    pub fn new(application: Application, process: usize) -> Self {
+    pub fn new(setup: Rc<RunSetup>, process: usize) -> Self {
         Self {
-            application,
+            setup,
             process,
             topics: TopicNames::default(),
+            storms: StormDetector::default(),
             open_transactions: BTreeMap::new(),
             sequences: BTreeMap::new(),
         }
@@ -95,6 +108,7 @@ impl WireReader {
     ) -> InFlightRequest {
         journal.processes[self.process].client_bugs.on_request(&request.body);
         self.update_profile(&request, journal, now);
+        self.log_request(&request.body, journal, now);
 
         let client = &mut journal.client;
         let mut writes = Vec::new();
@@ -106,21 +120,25 @@ impl WireReader {
             }
             Request::Fetch(body) => self.fetch(body, journal, now),
             Request::ListOffsets(body) => {
-                journal.consumption.has_asked_for_log_end |= body
-                    .topics
-                    .iter()
-                    .flat_map(|topic| &topic.partitions)
-                    .any(|partition| partition.timestamp == LATEST);
+                for topic in &body.topics {
+                    if topic.partitions.iter().any(|partition| partition.timestamp == LATEST) {
+                        journal.consumption.log_end_requests.insert(topic.name.as_str().to_owned());
+                    }
+                }
             }
+            Request::OffsetFetch(body) => self.offset_fetch(body, journal, now),
             Request::JoinGroup(body) => {
-                client.group = Some(body.group_id.as_str().to_owned());
-                client.session_timeout_ms = Some(body.session_timeout_ms);
-                client.max_poll_interval_ms = Some(body.rebalance_timeout_ms);
+                client.groups.insert(body.group_id.as_str().to_owned());
+                client.session_timeout_ms =
+                    client.session_timeout_ms.max(Some(body.session_timeout_ms));
+                client.max_poll_interval_ms =
+                    client.max_poll_interval_ms.max(Some(body.rebalance_timeout_ms));
             }
             // A member joins with epoch 0, and leaves with a negative epoch (KIP-848).
             Request::ConsumerGroupHeartbeat(body) if body.member_epoch == 0 => {
-                client.group = Some(body.group_id.as_str().to_owned());
-                client.max_poll_interval_ms = Some(body.rebalance_timeout_ms);
+                client.groups.insert(body.group_id.as_str().to_owned());
+                client.max_poll_interval_ms =
+                    client.max_poll_interval_ms.max(Some(body.rebalance_timeout_ms));
             }
             Request::ConsumerGroupHeartbeat(body) if body.member_epoch < 0 => {
                 self.leave(journal, now)
@@ -133,22 +151,23 @@ impl WireReader {
             }
             Request::OffsetCommit(body) => {
                 for commit in self.commits(body, now) {
-                    note_commit(commit.partition, commit.offset, journal, now);
+                    note_commit(&commit.group, &commit.partition, commit.offset, journal, now);
                     // The commit may take effect even if its response never arrives.
                     journal.consumption.commits_in_doubt.push(commit);
                 }
             }
             Request::TxnOffsetCommit(body) => {
                 journal.consumption.has_unfenced_commit |= body.generation_id_or_member_epoch < 0;
-                let inputs =
-                    body.topics.iter().filter(|topic| self.is_input(&topic.name, topic.topic_id));
-                for partition in inputs.flat_map(|topic| &topic.partitions) {
-                    let offset = Offset(partition.committed_offset);
-                    journal
-                        .consumption
-                        .transactional_offsets
-                        .insert(partition.partition_index, offset);
-                    note_commit(partition.partition_index, offset, journal, now);
+                for topic in &body.topics {
+                    let Some(name) = self.input_topic(&topic.name, topic.topic_id) else {
+                        continue;
+                    };
+                    for entry in &topic.partitions {
+                        let partition = TopicPartition::new(name, entry.partition_index);
+                        let offset = Offset(entry.committed_offset);
+                        note_commit(body.group_id.as_str(), &partition, offset, journal, now);
+                        journal.consumption.transactional_offsets.insert(partition, offset);
+                    }
                 }
             }
             Request::InitProducerId(body) => {
@@ -158,6 +177,20 @@ impl WireReader {
             _ => {}
         }
         InFlightRequest { request, sent_at: now, writes }
+    }
+
+    fn log_request(&self, request: &Request, journal: &mut Journal, now: Instant) {
+        if matches!(request, Request::Produce(_)) {
+            for topic in BTreeSet::from_iter(self.topics.of_request(request)) {
+                let operation = Operation::Produce(topic.to_owned());
+                journal.requests.entry(operation).or_default().push((self.process, now));
+            }
+            return;
+        }
+        let sent = journal.requests.entry(Operation::Request(request.api().name())).or_default();
+        if sent.is_empty() || matches!(request, Request::OffsetCommit(_)) {
+            sent.push((self.process, now));
+        }
     }
 
     /// Counts a request, and notes its topics and client id.
@@ -180,16 +213,30 @@ impl WireReader {
         }
     }
 
+    /// Records which topics a group consumes. Since version 8, a request has a list of groups.
+    fn offset_fetch(&self, request: &OffsetFetchRequest, journal: &mut Journal, now: Instant) {
+        for topic in request.topics.iter().flatten() {
+            journal.consumption.add_group(request.group_id.as_str(), topic.name.as_str(), now);
+        }
+        for group in &request.groups {
+            for topic in group.topics.iter().flatten() {
+                let name = self.topics.resolve(&topic.name, topic.topic_id);
+                journal.consumption.add_group(group.group_id.as_str(), name, now);
+            }
+        }
+    }
+
     /// Records the positions from which the process reads.
     fn fetch(&self, request: &FetchRequest, journal: &mut Journal, now: Instant) {
         for fetched in &request.partitions {
-            if self.is_input(&fetched.topic, fetched.topic_id) {
+            if let Some(topic) = self.input_topic(&fetched.topic, fetched.topic_id) {
+                let partition = TopicPartition::new(topic, fetched.partition);
                 journal.client.reads_committed = Some(request.isolation_level == READ_COMMITTED);
-                journal.consumption.first_fetches.entry(fetched.partition).or_insert(now);
+                journal.consumption.first_fetches.entry(partition.clone()).or_insert(now);
                 journal
                     .consumption
                     .last_fetches
-                    .insert(fetched.partition, (self.process, fetched.fetch_offset));
+                    .insert(partition, (self.process, fetched.fetch_offset));
             } else {
                 journal
                     .consumption
@@ -215,7 +262,7 @@ impl WireReader {
         now: Instant,
     ) -> Vec<SentRecord> {
         let mut records = Vec::new();
-        let application = &self.application;
+        let application = &self.setup.application;
         let mut topics = BTreeSet::new();
         for data in &request.partitions {
             let topic = self.topics.resolve(&data.topic, data.topic_id);
@@ -230,8 +277,14 @@ impl WireReader {
             topics.insert(topic);
             for (header, batch) in record_batch::split_batches(&data.records).unwrap_or_default() {
                 journal.client.is_idempotent = header.producer_id >= 0;
-                let results =
-                    ResultItem::of_batch(&batch, topic, partition, application, journal.last_id);
+                let results = ResultItem::of_batch(
+                    &batch,
+                    topic,
+                    partition,
+                    application,
+                    &self.setup.decoder(),
+                    journal.last_id,
+                );
 
                 // A retry has the same records. Other records with the same identity would be
                 // discarded as duplicates.
@@ -256,7 +309,7 @@ impl WireReader {
                         journal.problem.get_or_insert(format!(
                             "wrote a record to {topic} that has no id at the location given by \
                              `match` ({}). `match` can be key, value, header:NAME or json:FIELD",
-                            describe(&result.fields)
+                            describe(&result.fields())
                         ));
                     }
                     let mut attempts = Vec::with_capacity(result.ids.len());
@@ -334,17 +387,17 @@ impl WireReader {
     /// Records the input batches that the process has received.
     fn fetched(&self, response: &FetchResponse, journal: &mut Journal, now: Instant) {
         for data in &response.partitions {
-            if !self.is_input(&data.topic, data.topic_id) {
-                continue;
-            }
+            let Some(topic) = self.input_topic(&data.topic, data.topic_id) else { continue };
+            let partition = TopicPartition::new(topic, data.partition);
             let batches = record_batch::split_batches(&data.records).unwrap_or_default();
             for (header, _) in batches {
-                let batch = (data.partition, header.base_offset);
+                let batch = (partition.clone(), header.base_offset);
                 journal.consumption.readers.entry(batch).or_default().push(self.process);
-                if journal.consumption.fetched_until.get(&data.partition)
-                    < Some(&header.next_offset())
-                {
-                    journal.consumption.fetched_until.insert(data.partition, header.next_offset());
+                if journal.consumption.fetched_until.get(&partition) < Some(&header.next_offset()) {
+                    journal
+                        .consumption
+                        .fetched_until
+                        .insert(partition.clone(), header.next_offset());
                     journal.last_progress_at = now;
                 }
             }
@@ -400,23 +453,25 @@ impl WireReader {
         journal.consumption.commits.extend(commits);
     }
 
-    /// The offsets that a request commits for the input topic.
+    /// The offsets that a request commits for the input topics.
     fn commits(&self, request: &OffsetCommitRequest, sent_at: Instant) -> Vec<Commit> {
-        request
-            .topics
-            .iter()
-            .filter(|topic| self.is_input(&topic.name, topic.topic_id))
-            .flat_map(|topic| &topic.partitions)
-            .map(|partition| Commit {
+        let mut commits = Vec::new();
+        for topic in &request.topics {
+            let Some(name) = self.input_topic(&topic.name, topic.topic_id) else { continue };
+            commits.extend(topic.partitions.iter().map(|partition| Commit {
                 process: self.process,
                 sent_at,
-                partition: partition.partition_index,
+                group: request.group_id.as_str().to_owned(),
+                partition: TopicPartition::new(name, partition.partition_index),
                 offset: Offset(partition.committed_offset),
-            })
-            .collect()
+            }));
+        }
+        commits
     }
 
-    fn is_input(&self, name: &str, id: Uuid) -> bool {
-        self.application.is_input(self.topics.resolve(name, id))
+    /// The name of a topic, if it is an input.
+    fn input_topic<'a>(&'a self, name: &'a str, id: Uuid) -> Option<&'a str> {
+        let name = self.topics.resolve(name, id);
+        if self.setup.application.is_input(name) { Some(name) } else { None }
     }
 }

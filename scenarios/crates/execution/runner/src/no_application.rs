@@ -1,5 +1,5 @@
-//! Replaces the `application` crate in builds without the feature `application`. None of these
-//! types has a value, so their methods are never called.
+//! Replaces the `application` crate in builds without the feature `application`. The types with
+//! methods have no values, so those methods are never called.
 
 use std::convert::Infallible;
 
@@ -11,7 +11,9 @@ pub(crate) mod verdict {
     pub(crate) const INVARIANTS: [&invariants::InvariantDescription; 0] = [];
 }
 
-pub(crate) type Observation = Infallible;
+/// Empty, because only a run with an application can be cancelled.
+#[derive(Clone, Default)]
+pub struct Cancellation {}
 
 /// A process of an application, which this build cannot start.
 pub struct Bridge(Infallible);

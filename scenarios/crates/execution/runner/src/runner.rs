@@ -32,7 +32,6 @@ use world::{Fault, NodeId, Output};
 use zookeeper::event::QuorumPeerEvent;
 
 use self::guests::GuestFaults;
-use crate::application::Observation;
 use crate::deploy::setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
 use crate::deploy::{self, Deployment, Node, Processes};
 use crate::evaluation::evaluator::{Evaluation, Evaluator};
@@ -47,7 +46,9 @@ use crate::recording::recorder::{Recorder, RunObserver};
 use crate::recording::summary;
 use crate::recording::timeline_entries;
 use crate::recording::traffic::TrafficWindow;
-use crate::steps::application_run::{self, ApplicationOptions, ApplicationRun, TimelineProgress};
+use crate::steps::application_run::{
+    self, ApplicationOptions, ApplicationRun, BaselineRun, TimelineProgress,
+};
 use crate::steps::restart_manager::{self, RestartManager};
 use crate::steps::roller::{RollEffect, Rollers};
 use crate::steps::schedule::{Schedule, ScheduledAction};
@@ -155,16 +156,12 @@ pub(crate) fn run_to_end<'w>(
 }
 
 /// Runs an application without evaluating it, and returns its results.
-fn run_baseline(
-    plan: &Plan,
-    cluster: &Cluster,
-    application: ApplicationOptions,
-) -> Result<Observation, String> {
+fn run_baseline(plan: &Plan, cluster: &Cluster, application: ApplicationOptions) -> BaselineRun {
     let mut observer = RunObserver { application, ..RunObserver::default() };
     let mut runner = run_to_end(plan, cluster, &mut observer, Processes::Simulated);
     let Runner { deployment, evaluator, log, application, .. } = &mut runner;
     evaluator.read_back(deployment, log, &mut Vec::new());
-    application.as_ref().expect("the plan has an application").observe(log, deployment)
+    application.as_ref().expect("the plan has an application").finish_baseline(log, deployment)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -220,7 +217,8 @@ impl<'w> Runner<'w> {
         observer: RunObserver<'w>,
         processes: Processes,
     ) -> Self {
-        let mut deployment = deploy::deploy(&plan, cluster, processes.clone());
+        let mut deployment =
+            deploy::deploy(&plan, cluster, processes.clone(), &observer.application.cancellation);
         let mut guests = None;
         if let Processes::WithGuests(programs) = &processes {
             let brokers = Vec::from_iter(cluster.brokers.iter().map(Broker::client_address));
@@ -342,6 +340,10 @@ impl<'w> Runner<'w> {
             self.evaluator.abort_for_memory(exceeded);
         }
         let is_over = match &self.application {
+            Some(application) if application.must_stop() => {
+                self.evaluator.interrupt();
+                true
+            }
             Some(application) => self.evaluator.is_cut_short() || application.is_done(),
             None => self.evaluator.ends_early(),
         };
@@ -463,10 +465,8 @@ impl<'w> Runner<'w> {
 
         let failures = self.evaluator.check_event(node, event, &self.deployment);
         if let NodeEvent::KafkaClient(event) = event {
-            if let Some(application) = &mut self.application
-                && self.deployment.application.feeder == Some(node)
-            {
-                application.on_feeder_event(event);
+            if let Some(application) = &mut self.application {
+                application.on_client_event(node, event, &self.deployment);
             }
         } else if let NodeEvent::Real(RealEvent::Logged { level, text }) = event {
             if *level > Level::Debug && self.recorder.builds_recording() {
@@ -631,7 +631,9 @@ impl<'w> Runner<'w> {
     }
 
     fn start_guests(&mut self, at: Instant) {
-        for node in [&self.deployment.guests[..], &self.deployment.application.instances].concat() {
+        let nodes = &self.deployment.application;
+        let first = if nodes.preloaders.is_empty() { &nodes.instances } else { &nodes.preloaders };
+        for node in [&self.deployment.guests[..], &first[..]].concat() {
             self.schedule(at, ScheduledAction::StartClient(node));
         }
         if let Some(application) = &mut self.application {
@@ -937,6 +939,8 @@ impl<'w> Runner<'w> {
 
         if let Some(exceeded) = evaluator.memory_exceeded {
             inconclusive.insert(0, InconclusiveKind::MemoryLimit.with(exceeded.to_string()));
+        }
+        if evaluator.is_interrupted {
             // The run stopped at an arbitrary time, so an outage or a wait that is still open then
             // is no failure.
             log.violations.truncate(violations_before_end);

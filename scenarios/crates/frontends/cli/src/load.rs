@@ -158,7 +158,9 @@ pub fn indirect_inputs(scenario: &Scenario, cluster: &Cluster) -> Vec<PathBuf> {
     let mut files: Vec<_> = cluster.source_files.iter().cloned().collect();
     let Some(application) = &scenario.application else { return files };
     let scripts = application.process.reset.iter().chain(&application.results.commands);
-    let schemas = application.input.schema.iter().chain(&application.input.key_schema);
+    let scripts = scripts.chain(&application.contract().check);
+    let outputs = application.contract().outputs.iter().flat_map(|output| &output.schema);
+    let schemas = application.input.schema_files().chain(outputs);
     for word in application
         .process
         .command

@@ -4,15 +4,15 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use clap::{Args, ValueHint};
+use clap::{Arg, Args, ValueHint};
 use cluster::Cluster;
 use cluster::shell::{self, quote};
-use explore::search::{self, SearchOptions};
+use explore::search::{self, Cancellation, SearchOptions};
 use render::search::{PointOutcome, Search};
 use render::sweep::{SweepSummary, SweptFailure, SweptRun};
 use report::run::Verdict;
 use report::run_data;
-use scenario::application::{Application, ApplicationOverrides, IdLocation, RESTART_POLICIES};
+use scenario::application::{Application, ApplicationOverrides};
 use scenario::application_io::Sample;
 use scenario::application_secrets::Secrets;
 use scenario::target_cluster::{cluster_files, import_options};
@@ -47,6 +47,29 @@ The broker addresses are passed in the KAFKA_BOOTSTRAP_SERVERS environment
 variable, and replace {bootstrap} in the command. Other Kafka addresses also
 lead to the simulated cluster.";
 
+const SHORT_EXAMPLES: &str = "\
+Examples:
+  rehearsal test --input orders -- python shop.py
+
+--help lists more options. The contract and rare ones go in an options file.";
+
+/// The arguments that `-h` shows.
+const COMMON_ARGUMENTS: [&str; 13] = [
+    "files",
+    "command",
+    "input",
+    "http_input",
+    "samples",
+    "schema",
+    "dependencies",
+    "postgres_template",
+    "results",
+    "output",
+    "dead_letters",
+    "guarantee",
+    "check",
+];
+
 const ENV_HELP: &str =
     "Set a variable for the application, --reset, --results and the cluster files. Can be repeated";
 
@@ -55,10 +78,16 @@ const FAILURE_FILES_MAX: u32 = 100;
 
 const SCRIPT_EXTENSIONS: [&str; 6] = ["py", "js", "mjs", "jar", "java", "sh"];
 
+fn shorten_help(argument: Arg) -> Arg {
+    let is_common = COMMON_ARGUMENTS.contains(&argument.get_id().as_str());
+    argument.hide_short_help(!is_common)
+}
+
 #[derive(Args, Debug)]
-#[command(after_help = EXAMPLES, mut_arg("env", |option| option.help(ENV_HELP)))]
+#[command(after_help = SHORT_EXAMPLES, after_long_help = EXAMPLES)]
+#[command(mut_args = shorten_help, mut_arg("env", |option| option.help(ENV_HELP)))]
 pub struct TestArgs {
-    /// Scenario, or options file and cluster files [default: a cluster of three brokers]
+    /// Scenario, or options file and cluster files
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     files: Vec<PathBuf>,
     /// Command that starts the application, with its arguments
@@ -69,8 +98,8 @@ pub struct TestArgs {
     seed: Option<u64>,
     #[command(flatten)]
     kafka_version: KafkaVersionArgs,
-    /// Stop injecting faults after this time
-    #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration, default_value = "10m")]
+    /// Stop the test after this time
+    #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration, default_value = "20m")]
     time_limit: machine::Duration,
     /// Maximum number of injection points to test
     #[arg(long, value_name = "N")]
@@ -114,88 +143,62 @@ pub struct TestArgs {
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Application")]
 struct ApplicationArgs {
-    /// Topic that the application consumes. The test produces numbered records to it
+    /// Topic to fill with numbered records
+    ///
+    /// Can be repeated
     #[arg(long, value_name = "TOPIC")]
-    input: Option<String>,
-    /// Send the input as HTTP requests instead, such as 'POST :8080/orders'
+    input: Vec<String>,
+    /// Send requests instead: 'POST :8080/orders'
     #[arg(long, value_name = "REQUEST")]
     http_input: Option<String>,
-    /// Service that the application may reach: postgres://, http://, registry:// or tcp://, and
-    /// HOST:PORT. Append =HOST:PORT to redirect it, or =stub for HTTP. Can be repeated
+    /// Service to allow, such as http://pay:80=stub
+    ///
+    /// postgres://, http://, registry:// or tcp://, and HOST:PORT. Append =HOST:PORT to redirect
+    /// it, or =stub for HTTP. Can be repeated
     #[arg(long = "dependency", value_name = "URL")]
     dependencies: Vec<String>,
-    /// Shell command that prints one stored result per line. Can be repeated
+    /// Database to clone for each run
+    ///
+    /// postgres://USER@HOST:PORT/DATABASE
+    #[arg(long, value_name = "URL")]
+    postgres_template: Option<String>,
+    /// Command that prints one stored result per line
+    ///
+    /// Can be repeated
     #[arg(long, value_name = "COMMAND")]
     results: Vec<String>,
-    /// Output or field that is not verified, as named in the report. Can be repeated
-    #[arg(long, value_name = "NAME")]
-    ignore: Vec<String>,
-    /// Fail if an input has no result, even without faults
-    #[arg(long)]
-    one_result_per_input: bool,
-    /// Topic that must receive results. With an input, all other output topics are verified too
+    /// Topic that must receive results
     #[arg(long, value_name = "TOPIC")]
     output: Option<String>,
-    /// Dead-letter topic. A result may appear there instead of in the output topic
+    /// Topic whose records replace an input's results
     #[arg(long, value_name = "TOPIC")]
     dead_letters: Option<String>,
-    /// Where an output record carries the id of its input record: key, value, header:NAME or
-    /// json:FIELD [default: anywhere, or key without an input]
-    #[arg(long = "match", value_name = "LOCATION")]
-    id_location: Option<IdLocation>,
-    /// Delivery guarantee to verify [default: at-least-once]
+    /// at-least-once (default) or exactly-once
     #[arg(long, value_name = "GUARANTEE", value_parser = ["at-least-once", "exactly-once"])]
+    #[arg(hide_possible_values = true)]
     guarantee: Option<String>,
+    /// Command that judges the results, given as JSON
+    #[arg(long, value_name = "COMMAND")]
+    check: Option<String>,
     /// Also verify that the application preserves the order within each partition
     #[arg(long)]
     in_order: bool,
-    /// Allow the application to commit offsets before its output records are acknowledged
-    #[arg(long)]
-    allow_at_risk: bool,
-    /// File of input values, one per line, or one binary value. {id} is replaced with the record's
-    /// id. Can be repeated
+    /// Input values, one per line, with {id} in them
+    ///
+    /// A binary file is one value. Can be repeated
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     samples: Vec<PathBuf>,
-    /// Template for the input keys [default: {key}]
-    #[arg(long, value_name = "TEXT")]
-    key: Option<String>,
-    /// Header of each input. Can be repeated
-    #[arg(long = "header", value_name = "NAME=VALUE")]
-    headers: Vec<String>,
-    /// Number of distinct input keys [default: no key repeats]
-    #[arg(long, value_name = "N")]
-    keys: Option<u64>,
-    /// Schema with which the JSON samples are encoded: FILE.avsc, FILE.proto#Message or FILE.json
+    /// Encode them with an .avsc or .proto file
+    ///
+    /// Use FILE.proto#Message to select a message, or FILE.json for a JSON Schema
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     schema: Option<String>,
-    /// Schema with which the input keys are encoded
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
-    key_schema: Option<String>,
-    /// Id of the value schema in your own registry [default: use the embedded registry]
-    #[arg(long, value_name = "N")]
-    schema_id: Option<u32>,
-    /// Encode the input without Schema Registry framing
-    #[arg(long)]
-    unframed: bool,
-    /// Make some input records tombstones
-    #[arg(long)]
-    tombstones: bool,
     /// Make one input malformed
     #[arg(long)]
     malformed: bool,
     /// Number of input records, not counting one final record per partition [default: 240]
     #[arg(long, value_name = "N")]
     records: Option<u64>,
-    /// Input records per second [default: 20]
-    #[arg(long, value_name = "N")]
-    rate: Option<u64>,
-    /// Produce the input in transactions, and abort some of them
-    #[arg(long)]
-    transactional_input: bool,
-    /// Minimum number of records that an application without --input must send before it finishes
-    /// [default: as many as in the fault-free run]
-    #[arg(long, value_name = "N")]
-    sends: Option<u64>,
     /// Number of application instances to run concurrently [default: 1]
     #[arg(long, value_name = "N")]
     instances: Option<u32>,
@@ -203,32 +206,13 @@ struct ApplicationArgs {
     /// so the program can reach real clusters and databases [default: simulated]
     #[arg(long, value_name = "CLOCK", value_parser = ["simulated", "real"])]
     clock: Option<String>,
-    /// When to restart the application after it exits [default: on-failure]
-    #[arg(long, value_name = "POLICY", value_parser = ["on-failure", "always", "never"])]
-    restart: Option<String>,
     /// Maximum time without progress after the faults end [default: 120s]
     #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
     recovers_within: Option<machine::Duration>,
-    /// Override the application's session.timeout.ms (for example, 6s) to speed up runs on the real
-    /// clock
-    #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
-    session_timeout: Option<machine::Duration>,
     /// Shell command to run before each run, for example to empty a database. Like the application,
-    /// it changes only private copies of files. Disables parallel runs
+    /// it changes only private copies of files
     #[arg(long, value_name = "COMMAND")]
     reset: Option<String>,
-    /// Accept TLS connections to the brokers. The CA certificate is at $REHEARSAL_CA and {ca}
-    #[arg(long)]
-    tls: bool,
-    /// Add a user, and require SASL authentication with PLAIN or SCRAM. Can be repeated
-    #[arg(long = "user", value_name = "NAME:PASSWORD")]
-    users: Vec<String>,
-    /// Broker ssl. or sasl. setting, as for `up --set`. Can be repeated
-    #[arg(long, value_name = "KEY=VALUE")]
-    security: Vec<String>,
-    /// Additional environment variable to set to the broker addresses
-    #[arg(long, value_name = "NAME")]
-    bootstrap_variable: Option<String>,
     /// Name of the application in steps and reports [default: derived from its file name]
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
@@ -246,54 +230,37 @@ impl ApplicationArgs {
         if !command.is_empty() {
             application.process.command = command.to_vec();
         }
-        replace(&mut application.input.topic, &self.input);
+        replace(&mut application.input.topic, &self.input.first().cloned());
         replace(&mut application.results.output, &self.output);
         replace(&mut application.results.dead_letters, &self.dead_letters);
-        replace(&mut application.results.id_location, &self.id_location);
         if let Some(guarantee) = &self.guarantee {
             application.results.is_exactly_once = guarantee == "exactly-once";
         }
         application.results.is_in_order |= self.in_order;
-        application.results.allows_at_risk |= self.allow_at_risk;
+        if self.check.is_some() {
+            application.results.contract.get_or_insert_default().check.clone_from(&self.check);
+        }
 
         if !samples.is_empty() {
             application.input.samples = samples.to_vec();
         }
-        for sample in &mut application.input.samples {
-            replace(&mut sample.key, &self.key);
-            sample.headers.extend_from_slice(&self.headers);
+        for topic in &self.input {
+            application.input.add_topic(topic);
         }
 
         replace(&mut application.input.http, &self.http_input);
-        replace(&mut application.input.keys, &self.keys);
         replace(&mut application.input.schema, &self.schema);
-        replace(&mut application.input.key_schema, &self.key_schema);
-        replace(&mut application.input.schema_id, &self.schema_id);
         application.process.dependencies.extend_from_slice(&self.dependencies);
         application.results.commands.extend_from_slice(&self.results);
-        application.results.ignore.extend_from_slice(&self.ignore);
-        application.process.users.extend_from_slice(&self.users);
-        application.process.security.extend_from_slice(&self.security);
-        application.results.has_one_result_per_input |= self.one_result_per_input;
-        application.input.is_unframed |= self.unframed;
-        application.input.has_tombstones |= self.tombstones;
         application.input.has_malformed_record |= self.malformed;
-        application.process.has_tls |= self.tls;
         replace(&mut application.input.records, &self.records);
-        replace(&mut application.input.records_per_second, &self.rate);
-        application.input.is_transactional |= self.transactional_input;
-        replace(&mut application.results.sends, &self.sends);
         replace(&mut application.process.instances, &self.instances);
         if let Some(clock) = &self.clock {
             application.process.has_real_clock = clock == "real";
         }
-        let restart =
-            RESTART_POLICIES.iter().find(|(word, _)| self.restart.as_deref() == Some(word));
-        replace(&mut application.process.restart, &restart.map(|(_, policy)| *policy));
         replace(&mut application.results.recovers_within, &self.recovers_within);
-        replace(&mut application.process.session_timeout, &self.session_timeout);
         replace(&mut application.process.reset, &self.reset);
-        replace(&mut application.process.bootstrap_variable, &self.bootstrap_variable);
+        replace(&mut application.process.postgres_template, &self.postgres_template);
     }
 }
 
@@ -329,7 +296,8 @@ fn read_samples(path: &Path) -> Result<Vec<Sample>, CommandError> {
     };
 
     // A formatted JSON document is one value. Its placeholders may stand for numbers.
-    let filled_in = text.replace("{id}", "1").replace("{n}", "1").replace("{key}", "1");
+    let filled_in =
+        text.replace("{id}", "1").replace("{n}", "1").replace("{key}", "1").replace("{round}", "1");
     if serde_json::from_str::<serde_json::Value>(&filled_in).is_ok() {
         return Ok(vec![text.trim().into()]);
     }
@@ -401,7 +369,7 @@ fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), CommandError> {
     }
 
     let ApplicationArgs { input, http_input, output, .. } = &args.application;
-    let has_work = input.is_some() || http_input.is_some() || output.is_some();
+    let has_work = !input.is_empty() || http_input.is_some() || output.is_some();
     let scenario = match files {
         // A name that has no extension and is not a file is a built-in scenario.
         [file]
@@ -517,12 +485,15 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, CommandError> {
     load::warn_if_uncontained(&scenario);
     args.deny.apply(&mut scenario.expect);
 
-    let progress = progress::start(None, "running the baseline");
+    let progress = progress::start(None, "starting");
     let signal_exit = Arc::new(OnceLock::new());
     let signal_slot = Arc::clone(&signal_exit);
+    let cancellation = Cancellation::default();
+    let on_signal = cancellation.clone();
     signals::on_stop_request(move |exit| {
         _ = signal_slot.set(exit);
-        terminal::print_to_stderr("finishing the current runs; signal again to exit at once\n");
+        on_signal.request();
+        terminal::print_to_stderr("stopping; signal again to exit at once\n");
     });
 
     let options = SearchOptions {
@@ -533,7 +504,8 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, CommandError> {
         denies_known: args.deny.has_known_issues(),
         is_cold_start: args.cold_start,
         jobs: args.jobs.requested(),
-        is_cancelled: &|| signal_exit.get().is_some(),
+        cancellation,
+        on_phase: &|phase| progress.set_message(phase),
         on_progress: &|done, all| progress.set_message(format!("{done} of {all} injection points")),
     };
     let found = search::search(&scenario, &target, &options);
@@ -560,7 +532,7 @@ fn write_files(
 ) -> Result<(), OutputError> {
     let run = &mut found.run;
     let is_finding =
-        run.verdict == Verdict::Fail || run.verdict != Verdict::Pass && !found.points.is_empty();
+        run.verdict == Verdict::Fail || run.verdict != Verdict::Pass && found.point.is_some();
     if is_finding && files.save.is_none() {
         files.save = Some(files.default_failure_file(&run.scenario)?);
     }

@@ -21,6 +21,19 @@ const REPLACEMENTS: [(&str, &str); 11] = [
     ("--format", "--json"),
 ];
 
+/// The keys of `[application]` that once were options of `test`.
+const APPLICATION_KEYS: &str = "bootstrap-variable headers key key-schema keys match rate restart \
+     schema-id security sends session-timeout tls tombstones transactional-input unframed users";
+
+fn key_hint(option: &str) -> Option<String> {
+    let name = option.strip_prefix("--")?;
+    if ["ignore", "one-result-per-input", "allow-at-risk"].contains(&name) {
+        return Some("declare exceptions in an options file, under [application.contract]".into());
+    }
+    let key = APPLICATION_KEYS.split(' ').find(|key| *key == name || *key == format!("{name}s"))?;
+    Some(format!("set `{key}` in an options file, under [application]"))
+}
+
 /// `words` is the command line that caused `error`.
 pub fn add(mut error: clap::Error, words: &[OsString]) -> clap::Error {
     let has = |option: &str| words.iter().any(|word| word == option);
@@ -34,11 +47,19 @@ pub fn add(mut error: clap::Error, words: &[OsString]) -> clap::Error {
             let unknown = error.get(ContextKind::InvalidSubcommand);
             let unknown = unknown.or(error.get(ContextKind::InvalidArg)).map(ToString::to_string);
             let found = REPLACEMENTS.iter().find(|(old, _)| unknown.as_deref() == Some(old));
-            let Some((_, replacement)) = found else { return error };
+            let hint = match found {
+                Some((_, replacement)) => format!("use `{replacement}`"),
+                None if has("test")
+                    && let Some(hint) = unknown.and_then(|name| key_hint(&name)) =>
+                {
+                    hint
+                }
+                None => return error,
+            };
             // Drop clap's guesses, since the replacement is known.
             error.remove(ContextKind::SuggestedSubcommand);
             error.remove(ContextKind::SuggestedArg);
-            format!("use `{replacement}`")
+            hint
         }
         _ => return error,
     };

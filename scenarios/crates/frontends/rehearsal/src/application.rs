@@ -8,7 +8,7 @@ use crate::seeds::seeds_to_run;
 use crate::{FailureKind, Scenario, ScenarioFailure, TargetCluster, Verdict};
 
 impl Scenario {
-    /// Tests the scenario's application by injecting one fault at a time, as `rehearsal test` does,
+    /// Tests the scenario's application at each injection point, as `rehearsal test` does,
     /// using the first seed. If the scenario has steps, only those steps are run. Requires the
     /// feature `application`. See `scenarios/examples/rdkafka-service` for a complete test.
     ///

@@ -35,6 +35,7 @@
 //! | `application` | runs your unmodified program as a node, and adds `Scenario::search` |
 //! | `import` | reads the cluster from Compose, properties or Kubernetes files |
 //! | `proptest` | adds `strategies`, which generate clusters and faults |
+//! | `schemas` | enables `application`, and encodes and decodes its Avro and Protobuf records |
 //! | `apache` | runs Apache Kafka's own code instead of the model |
 //!
 //! `docs/how-to/test-in-rust.md` has the profile settings that make simulations fast.
@@ -92,6 +93,7 @@ pub mod results {
     #[doc(inline)]
     #[cfg(feature = "application")]
     pub use render::search::{PointOutcome, Search, TriedPoint};
+    pub use report::activity::{Activity, Occurrence, Operation, RequestSite, Site};
     #[doc(inline)]
     pub use report::application::{ApplicationReport, CallSite, ClientProfile, OutputLine};
     pub use report::change::{Change, SettingScope};

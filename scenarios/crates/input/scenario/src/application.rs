@@ -1,6 +1,7 @@
 //! The `[application]` table: a user's program that runs as nodes of the simulation, and the
 //! guarantees that it claims.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -8,12 +9,14 @@ use cluster::RestartPolicy;
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 
+use crate::application_contract::{self, Contract};
 use crate::application_io::{
     CALL_ACTIONS, CallFault, Dependency, HttpInput, InvalidSyntax, Sample,
 };
 use crate::file_context::{FileContext, Located, NOWHERE};
 use crate::keys::Keys;
 use crate::limits;
+use crate::postgres_template::PostgresTemplate;
 use crate::table_reader::{self, TableReader, keyword_of};
 use crate::table_writer::{Table, Value};
 
@@ -36,6 +39,8 @@ pub struct ProcessOptions {
     /// Each entry is `NAME=VALUE`.
     pub env: Vec<String>,
     pub reset: Option<String>,
+    /// A [`PostgresTemplate`] once its `{env:NAME}` references are expanded.
+    pub postgres_template: Option<String>,
     pub bootstrap_variable: Option<String>,
     pub instances: u32,
     pub has_real_clock: bool,
@@ -49,16 +54,18 @@ pub struct ProcessOptions {
     pub security: Vec<String>,
     /// Each entry is a [`Dependency`] once its `{env:NAME}` references are expanded.
     pub dependencies: Vec<String>,
-    pub call_fault: Option<CallFault>,
+    pub call_faults: Vec<CallFault>,
 }
 
 /// The records or HTTP requests that the simulator sends to the application.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InputOptions {
+    /// The main input topic. A sample may name another one.
     pub topic: Option<String>,
     /// An [`HttpInput`].
     pub http: Option<String>,
     pub samples: Vec<Sample>,
+    pub preload: Vec<Sample>,
     pub keys: Option<u64>,
     pub schema: Option<String>,
     pub key_schema: Option<String>,
@@ -71,6 +78,49 @@ pub struct InputOptions {
     pub is_transactional: bool,
 }
 
+impl InputOptions {
+    /// The topic of a sample or a preloaded record; empty for an HTTP request.
+    pub fn topic_of<'a>(&'a self, sample: &'a Sample) -> &'a str {
+        sample.topic.as_deref().or(self.topic.as_deref()).unwrap_or_default()
+    }
+
+    /// The topics that receive numbered records.
+    pub fn topics(&self) -> BTreeSet<&str> {
+        let named = self.samples.iter().flat_map(|sample| &sample.topic);
+        self.topic.iter().chain(named).map(String::as_str).collect()
+    }
+
+    pub fn preloaded_topics(&self) -> BTreeSet<&str> {
+        self.preload.iter().filter_map(|record| record.topic.as_deref()).collect()
+    }
+
+    /// The samples and the preloaded records.
+    pub fn templates(&self) -> impl Iterator<Item = &Sample> {
+        self.samples.iter().chain(&self.preload)
+    }
+
+    pub fn schema_files(&self) -> impl Iterator<Item = &String> {
+        let own = self.templates().flat_map(|sample| [&sample.schema, &sample.key_schema]);
+        own.chain([&self.schema, &self.key_schema]).flatten()
+    }
+
+    /// Gives a topic the samples of the main topic, unless it has its own.
+    pub fn add_topic(&mut self, topic: &str) {
+        if self.topics().contains(topic) {
+            return;
+        }
+        for sample in self.samples.clone() {
+            if self.is_for_main_topic(&sample) {
+                self.samples.push(Sample { topic: Some(topic.to_owned()), ..sample });
+            }
+        }
+    }
+
+    fn is_for_main_topic(&self, sample: &Sample) -> bool {
+        sample.topic.is_none() || sample.topic == self.topic
+    }
+}
+
 /// Where the application's results are found, and the guarantees that they must meet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResultOptions {
@@ -78,17 +128,16 @@ pub struct ResultOptions {
     pub dead_letters: Option<String>,
     pub other_topics: Option<Vec<String>>,
     pub commands: Vec<String>,
-    pub ignore: Vec<String>,
+    /// `None` until the user states a contract, even an empty one.
+    pub contract: Option<Contract>,
     pub id_location: Option<IdLocation>,
-    pub has_one_result_per_input: bool,
     pub is_exactly_once: bool,
     pub is_in_order: bool,
-    pub allows_at_risk: bool,
     pub sends: Option<u64>,
     pub recovers_within: Duration,
 }
 
-/// `match`: the part of an output record that holds the id of its input record.
+/// `match`: the part of an output record that holds its id, if the application has no input.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IdLocation {
     /// In the key.
@@ -148,6 +197,7 @@ impl Application {
                 command: Vec::new(),
                 env: Vec::new(),
                 reset: None,
+                postgres_template: None,
                 bootstrap_variable: None,
                 instances: 1,
                 has_real_clock: false,
@@ -158,13 +208,14 @@ impl Application {
                 users: Vec::new(),
                 security: Vec::new(),
                 dependencies: Vec::new(),
-                call_fault: None,
+                call_faults: Vec::new(),
             },
             allowed_hosts: Vec::new(),
             input: InputOptions {
                 topic: None,
                 http: None,
                 samples: vec![DEFAULT_SAMPLE.into()],
+                preload: Vec::new(),
                 keys: None,
                 schema: None,
                 key_schema: None,
@@ -181,16 +232,21 @@ impl Application {
                 dead_letters: None,
                 other_topics: None,
                 commands: Vec::new(),
-                ignore: Vec::new(),
+                contract: None,
                 id_location: None,
-                has_one_result_per_input: false,
                 is_exactly_once: false,
                 is_in_order: false,
-                allows_at_risk: false,
                 sends: None,
                 recovers_within: DEFAULT_RECOVERY_TIME,
             },
         }
+    }
+
+    /// The stated contract, or the strict default.
+    pub fn contract(&self) -> &Contract {
+        static STRICT: Contract =
+            Contract { check: None, filtered_samples: Vec::new(), outputs: Vec::new() };
+        self.results.contract.as_ref().unwrap_or(&STRICT)
     }
 
     /// Whether the simulator drives the application, with records or with HTTP requests.
@@ -200,15 +256,20 @@ impl Application {
 
     /// Whether the application uses state outside the sandbox, so that its runs must take turns.
     pub fn has_outside_state(&self) -> bool {
+        if self.process.postgres_template.is_some() {
+            // One dependency is the template's server, and scripts reach only dependencies.
+            return self.real_dependencies() > 1;
+        }
         self.process.reset.is_some() || self.has_real_dependency()
     }
 
     pub fn has_real_dependency(&self) -> bool {
-        !self
-            .process
-            .dependencies
-            .iter()
-            .all(|entry| entry.ends_with("=stub") || entry.contains("=stub:"))
+        self.real_dependencies() > 0
+    }
+
+    fn real_dependencies(&self) -> usize {
+        let entries = self.process.dependencies.iter();
+        entries.filter(|entry| !entry.ends_with("=stub") && !entry.contains("=stub:")).count()
     }
 
     /// The node names of the application's instances.
@@ -216,21 +277,23 @@ impl Application {
         (1..=self.process.instances).map(|copy| format!("{}-{copy}", self.name)).collect()
     }
 
-    /// The topics that are used to verify the application: input, output and dead-letter topic.
+    /// The declared topics: input, preloaded, output and dead-letter topics.
     pub fn topics(&self) -> impl Iterator<Item = &str> {
-        [&self.input.topic, &self.results.output, &self.results.dead_letters]
-            .into_iter()
-            .flatten()
-            .map(String::as_str)
+        let fed = &self.input.topics() | &self.input.preloaded_topics();
+        fed.into_iter().chain(self.result_topics())
+    }
+
+    fn result_topics(&self) -> impl Iterator<Item = &str> {
+        self.results.output.iter().chain(&self.results.dead_letters).map(String::as_str)
     }
 
     pub fn is_input(&self, topic: &str) -> bool {
-        self.input.topic.as_deref() == Some(topic)
+        self.input.topics().contains(topic)
     }
 
     /// Whether the topic is declared as `output` or `dead-letters`.
     pub fn has_results_in(&self, topic: &str) -> bool {
-        !self.is_input(topic) && self.topics().any(|own| own == topic)
+        self.result_topics().any(|own| own == topic)
     }
 }
 
@@ -267,6 +330,8 @@ fn process_keys(process: &mut ProcessOptions, keys: &mut Keys<'_, '_>) {
     keys.key("env", "Environment variables for all commands, each as NAME=VALUE")
         .texts(&mut process.env);
     keys.key("reset", "A shell command to execute before each run").text(&mut process.reset);
+    keys.key("postgres-template", "The URL of a PostgreSQL database that is cloned for each run")
+        .text(&mut process.postgres_template);
     keys.key(
         "bootstrap-variable",
         "An additional environment variable that is set to the broker addresses",
@@ -306,8 +371,12 @@ fn process_keys(process: &mut ProcessOptions, keys: &mut Keys<'_, '_>) {
         "The services that the application may reach, such as postgres://db:5432",
     )
     .texts(&mut process.dependencies);
-    keys.key("call-fault", "A fault in one call to a dependency, or in one change to a file")
-        .table(&mut process.call_fault, read_call_fault, write_call_fault);
+    keys.key("call-fault", "A fault in a call to a dependency or a change to a file, or a list")
+        .collection(
+            &mut process.call_faults,
+            |fields, key, about| fields.table_or_tables(key, about, read_call_fault),
+            |faults| Value::list(faults.iter().map(write_call_fault)),
+        );
 }
 
 fn input_keys(input: &mut InputOptions, keys: &mut Keys<'_, '_>) {
@@ -325,6 +394,14 @@ fn input_keys(input: &mut InputOptions, keys: &mut Keys<'_, '_>) {
     .with_default(&mut input.samples, vec![DEFAULT_SAMPLE.into()], |key, samples| {
         key.custom(samples, read_samples, |samples| Value::list(samples.iter().map(write_sample)));
     });
+    keys.key("preload", "Records that are in their topics before the application starts")
+        .collection(
+            &mut input.preload,
+            |fields, key, about| {
+                fields.tables(key, about, read_sample).into_iter().flatten().collect()
+            },
+            |records| Value::list(records.iter().map(write_sample)),
+        );
     keys.key("keys", "The number of distinct input keys (default: no key repeats)")
         .number(&mut input.keys, limits::INPUT_RECORDS);
     keys.key("schema", "An .avsc, .proto or .json schema for the input values")
@@ -366,15 +443,13 @@ fn result_keys(results: &mut ResultOptions, keys: &mut Keys<'_, '_>) {
     .custom(&mut results.other_topics, read_other_topics, |topics| Value::texts(topics));
     keys.key("results", "Shell commands that print one result per line")
         .texts(&mut results.commands);
-    keys.key("ignore", "The outputs and fields that are not verified").texts(&mut results.ignore);
+    keys.key("contract", "What the results must be, where that differs from the strict default")
+        .table(&mut results.contract, application_contract::read, application_contract::write);
     keys.key(
         "match",
-        "Where an output record holds the id of its input record: key, value, header:NAME or \
-         json:FIELD",
+        "Without an input, where a record has its id: key, value, header:NAME or json:FIELD",
     )
     .custom(&mut results.id_location, read_id_location, |location| Value::text(location));
-    keys.key("one-result-per-input", "Fail if an input has no result, even in a fault-free run")
-        .flag(&mut results.has_one_result_per_input);
     keys.key("guarantee", "The processing guarantee to verify (default: `at-least-once`)").word_or(
         &mut results.is_exactly_once,
         false,
@@ -382,11 +457,6 @@ fn result_keys(results: &mut ResultOptions, keys: &mut Keys<'_, '_>) {
     );
     keys.key("in-order", "Require results to preserve the order of their input partition")
         .flag(&mut results.is_in_order);
-    keys.key(
-        "allow-at-risk",
-        "Allow offsets to be committed before their results are acknowledged",
-    )
-    .flag(&mut results.allows_at_risk);
     keys.key(
         "sends",
         "For an application without `input`: the minimum number of records that it must send",
@@ -451,7 +521,10 @@ pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
             "add an `input` topic, an `output` topic or both, so that results can be verified",
         );
     }
-    let topics: Vec<_> = application.topics().collect();
+    check_sample_topics(&application.input, fields);
+    check_preload(application, fields);
+    let topics =
+        Vec::from_iter(application.input.topics().into_iter().chain(application.result_topics()));
     if (1..topics.len()).any(|index| topics[..index].contains(&topics[index])) {
         fields.cx.error(
             "E0105",
@@ -464,18 +537,22 @@ pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
     let input = ("input", application.input.topic.is_some());
     let any_input = ("input", application.has_input());
     let schema = ("schema", application.input.schema.is_some());
+    let dependencies = ("dependencies", !application.process.dependencies.is_empty());
+    let any_schema = ("schema", application.input.schema_files().next().is_some());
     for (key, is_set, (required, is_present)) in [
+        ("postgres-template", application.process.postgres_template.is_some(), dependencies),
         ("samples", has_samples, any_input),
+        ("preload", !application.input.preload.is_empty(), any_input),
         ("keys", application.input.keys.is_some(), any_input),
         ("schema", application.input.schema.is_some(), any_input),
         ("malformed", application.input.has_malformed_record, any_input),
         ("results", !application.results.commands.is_empty(), any_input),
-        ("one-result-per-input", application.results.has_one_result_per_input, any_input),
+        ("contract", application.results.contract.is_some(), any_input),
         ("transactional-input", application.input.is_transactional, input),
         ("tombstones", application.input.has_tombstones, input),
         ("key-schema", application.input.key_schema.is_some(), input),
         ("schema-id", application.input.schema_id.is_some(), schema),
-        ("unframed", application.input.is_unframed, schema),
+        ("unframed", application.input.is_unframed, any_schema),
     ] {
         if is_set && !is_present {
             fields
@@ -485,20 +562,51 @@ pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
         }
     }
 
-    let nth = application.process.call_fault.as_ref().map(|fault| fault.nth);
-    fields.check_range("nth", nth, limits::POSITIVE);
+    for fault in &application.process.call_faults {
+        fields.check_range("nth", Some(fault.nth), limits::POSITIVE);
+    }
     check_syntax(application, fields);
     let http_input = ("http-input", application.input.http.is_some());
     let real_clock = ("clock", application.process.has_real_clock);
     fields.not_both_set(input, http_input);
     fields.not_both_set(http_input, ("in-order", application.results.is_in_order));
     fields.not_both_set(real_clock, http_input);
-    fields.not_both_set(real_clock, ("dependencies", !application.process.dependencies.is_empty()));
+    fields.not_both_set(real_clock, dependencies);
     fields.not_both_set(any_input, ("sends", application.results.sends.is_some()));
+    fields.not_both_set(any_input, ("match", application.results.id_location.is_some()));
+    application_contract::check(application.contract(), application.input.samples.len(), fields);
     fields.not_both_set(
         ("output", application.results.output.is_some()),
         ("first-effect-takes", application.process.first_effect_takes.is_some()),
     );
+}
+
+fn check_sample_topics(input: &InputOptions, fields: &TableReader<'_>) {
+    if input.samples.iter().all(|sample| sample.topic.is_none()) {
+        return;
+    }
+    if input.topic.is_none() || !input.samples.iter().any(|sample| input.is_for_main_topic(sample))
+    {
+        report_syntax("samples", InvalidSyntax("set `input` to the topic of a sample"), fields);
+    }
+}
+
+fn check_preload(application: &Application, fields: &TableReader<'_>) {
+    for record in &application.input.preload {
+        let help = if record.topic.is_none() {
+            "give each record a `topic`"
+        } else if application.has_results_in(application.input.topic_of(record)) {
+            "`output` and `dead-letters` cannot be preloaded"
+        } else if ["{id}", "{uuid}", "{n}", "{round}"].iter().any(|name| record.uses(name)) {
+            "a preloaded record is not numbered, so it has no {id}, {uuid}, {n} or {round}. Use \
+             {key}, and set `keys`"
+        } else if record.uses("{key}") && application.input.keys.is_none() {
+            "set `keys` to preload one record for each {key}, or write a `key` and omit {key}"
+        } else {
+            continue;
+        };
+        return report_syntax("preload", InvalidSyntax(help), fields);
+    }
 }
 
 fn check_syntax(application: &Application, fields: &TableReader<'_>) {
@@ -507,6 +615,12 @@ fn check_syntax(application: &Application, fields: &TableReader<'_>) {
     {
         report_syntax("http-input", error, fields);
     }
+    if let Some(text) = &application.process.postgres_template
+        && !text.contains("{env:")
+        && let Err(error) = text.parse::<PostgresTemplate>()
+    {
+        report_syntax("postgres-template", error, fields);
+    }
     let mut literal =
         application.process.dependencies.iter().filter(|text| !text.contains("{env:"));
     if let Some(error) = literal.find_map(|text| text.parse::<Dependency>().err()) {
@@ -514,10 +628,13 @@ fn check_syntax(application: &Application, fields: &TableReader<'_>) {
     }
     let headers =
         application.input.samples.iter().flat_map(|sample| sample.headers.clone()).collect();
+    let preloaded_headers =
+        application.input.preload.iter().flat_map(|record| record.headers.clone()).collect();
     for (key, entries, separator, help) in [
         ("env", &application.process.env, '=', "write each entry as NAME=VALUE"),
         ("security", &application.process.security, '=', "write each entry as KEY=VALUE"),
         ("users", &application.process.users, ':', "write each entry as NAME:PASSWORD"),
+        ("preload", &preloaded_headers, '=', "write each header as NAME=VALUE"),
         ("samples", &headers, '=', "write each header as NAME=VALUE"),
     ] {
         if entries.iter().any(|entry| !entry.contains(separator) || entry.starts_with(separator)) {
@@ -565,11 +682,18 @@ fn read_topic(
 fn read_sample(fields: &mut TableReader<'_>) -> Option<Sample> {
     let key = text(fields, "key", "The record key (default: `{key}`)");
     let headers = fields.plain_texts("headers", "The headers, each as NAME=VALUE");
-    Some(Sample { value: fields.required_text("value", "The record value")?.value, key, headers })
+    let topic = read_topic(fields, "topic", "The topic (default for a sample: `input`)");
+    let schema = text(fields, "schema", "A schema file for this value");
+    let key_schema = text(fields, "key-schema", "A schema file for this key");
+    let value = fields.required_text("value", "The record value")?.value;
+    Some(Sample { value, key, headers, topic, schema, key_schema })
 }
 
 fn write_sample(sample: &Sample) -> Value {
     let mut table = Table::default();
+    table.optional("topic", sample.topic.as_ref());
+    table.optional("schema", sample.schema.as_ref());
+    table.optional("key-schema", sample.key_schema.as_ref());
     table.optional("key", sample.key.as_ref());
     table.unless_empty("headers", Value::texts(&sample.headers));
     if table.is_empty() {

@@ -17,8 +17,8 @@ impl fmt::Display for InvalidSyntax {
 
 impl std::error::Error for InvalidSyntax {}
 
-/// A template for input records. Each part may contain `{id}`, `{uuid}`, `{n}`, `{key}`, and
-/// `{hex:00ff}` for arbitrary bytes.
+/// A template for input records. Each part may contain `{id}`, `{uuid}`, `{n}`, `{key}`,
+/// `{round}`, and `{hex:00ff}` for arbitrary bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sample {
     /// The record value, or the body of an HTTP request.
@@ -27,6 +27,26 @@ pub struct Sample {
     pub key: Option<String>,
     /// The headers, each as `NAME=VALUE`.
     pub headers: Vec<String>,
+    /// The topic. The default is `input`.
+    pub topic: Option<String>,
+    /// The schema file for this sample's value.
+    pub schema: Option<String>,
+    /// The schema file for this sample's key.
+    pub key_schema: Option<String>,
+}
+
+impl Sample {
+    /// The record key, or its default.
+    pub fn key_template(&self) -> &str {
+        self.key.as_deref().unwrap_or("{key}")
+    }
+
+    /// Whether the key, the value or a header contains a placeholder, such as `{id}`.
+    pub fn uses(&self, placeholder: &str) -> bool {
+        self.key_template().contains(placeholder)
+            || self.value.contains(placeholder)
+            || self.headers.iter().any(|header| header.contains(placeholder))
+    }
 }
 
 impl<T: Into<String>> From<T> for Sample {
@@ -146,8 +166,9 @@ pub struct CallFault {
     pub action: CallAction,
 }
 
-/// The kinds of [`CallFault`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The kinds of [`CallFault`]. A lasting fault ends early if the application gives up: its process
+/// ends, or it sends the input to the dead-letter topic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum CallAction {
     /// The application is killed, and the call has no effect.
     KillBefore,
@@ -162,12 +183,38 @@ pub enum CallAction {
     Deadlock,
     /// The call takes effect, but its connection is closed instead of the response.
     LoseResponse,
-    /// The call fails, and so do all calls to the same dependency for 60 s.
+    /// The call fails, and so do all calls to the same dependency for up to 310 s.
     Outage,
+    /// An outage of 20 s, whatever the application does.
+    ShortOutage,
+    /// An outage starts, and the application is killed after 12 s.
+    OutageThenKill,
+    /// An outage starts, and the application receives SIGTERM within a second.
+    OutageThenStop,
+    /// An HTTP call has no effect, and gets status 400.
+    Status400,
+    /// An HTTP call has no effect, and gets status 429 with `Retry-After: 1`.
+    Status429,
+    /// An HTTP call has no effect, and gets status 500.
+    Status500,
+    /// Like `Status429`, for all calls with this name for up to 310 s.
+    Repeat429,
+    /// Like `Status500`, for all calls with this name for up to 310 s.
+    Repeat500,
+    /// Like `Fail`, for all calls with this name for up to 70 s.
+    RepeatFail,
+    /// Like `Deadlock`, for all calls with this name for up to 70 s.
+    RepeatDeadlock,
+    /// Calls with this name block for up to 310 s. Only those still waiting then take effect.
+    Block,
+    /// The call takes effect, but its response is withheld for up to 70 s.
+    RespondLate,
+    /// The instance is paused until its session has expired, and the call takes effect afterwards.
+    Pause,
 }
 
 /// The values of `do` in a `call-fault`.
-pub const CALL_ACTIONS: [(&str, CallAction); 7] = [
+pub const CALL_ACTIONS: [(&str, CallAction); 20] = [
     ("kill-before", CallAction::KillBefore),
     ("kill-after", CallAction::KillAfter),
     ("hang", CallAction::Hang),
@@ -175,9 +222,32 @@ pub const CALL_ACTIONS: [(&str, CallAction); 7] = [
     ("deadlock", CallAction::Deadlock),
     ("lose-response", CallAction::LoseResponse),
     ("outage", CallAction::Outage),
+    ("short-outage", CallAction::ShortOutage),
+    ("outage-then-kill", CallAction::OutageThenKill),
+    ("outage-then-stop", CallAction::OutageThenStop),
+    ("status-400", CallAction::Status400),
+    ("status-429", CallAction::Status429),
+    ("status-500", CallAction::Status500),
+    ("repeat-429", CallAction::Repeat429),
+    ("repeat-500", CallAction::Repeat500),
+    ("repeat-fail", CallAction::RepeatFail),
+    ("repeat-deadlock", CallAction::RepeatDeadlock),
+    ("block", CallAction::Block),
+    ("respond-late", CallAction::RespondLate),
+    ("pause", CallAction::Pause),
 ];
 
 impl CallAction {
+    /// The status of a fault that only an HTTP call can have.
+    pub fn status(self) -> Option<u16> {
+        match self {
+            Self::Status400 => Some(400),
+            Self::Status429 | Self::Repeat429 => Some(429),
+            Self::Status500 | Self::Repeat500 => Some(500),
+            _ => None,
+        }
+    }
+
     /// Describes this fault in `call`, as in the title of an injection point.
     pub fn describe(self, call: &str) -> String {
         match self {
@@ -187,7 +257,20 @@ impl CallAction {
             Self::Fail => format!("fail {call}"),
             Self::Deadlock => format!("return a deadlock error for {call}"),
             Self::LoseResponse => format!("lose the response to {call}"),
-            Self::Outage => format!("start a one-minute outage at {call}"),
+            Self::Outage => format!("start an outage at {call}"),
+            Self::ShortOutage => format!("start a short outage at {call}"),
+            Self::OutageThenKill => format!("start an outage at {call}, then kill the application"),
+            Self::OutageThenStop => format!("start an outage at {call}, then send SIGTERM"),
+            Self::Status400 => format!("return status 400 for {call}"),
+            Self::Status429 => format!("return status 429 for {call}"),
+            Self::Status500 => format!("return status 500 for {call}"),
+            Self::Repeat429 => format!("keep returning status 429 for {call}"),
+            Self::Repeat500 => format!("keep returning status 500 for {call}"),
+            Self::RepeatFail => format!("keep failing {call}"),
+            Self::RepeatDeadlock => format!("keep returning deadlock errors for {call}"),
+            Self::Block => format!("block {call} and its retries"),
+            Self::RespondLate => format!("respond late to {call}"),
+            Self::Pause => format!("pause an instance at {call} until its session expires"),
         }
     }
 }

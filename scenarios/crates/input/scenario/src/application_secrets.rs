@@ -43,12 +43,23 @@ pub struct Secrets {
 /// The settings besides `command` that may contain a secret. Each comes with the option that would
 /// precede it on a command line, which determines how its secrets are recognised.
 fn other_settings(application: &mut Application) -> Vec<(&'static str, &mut String)> {
-    let ProcessOptions { reset, env, security, users, .. } = &mut application.process;
-    let scripts =
-        reset.iter_mut().chain(&mut application.results.commands).map(|script| ("-c", script));
-    let headers = application.input.samples.iter_mut().flat_map(|sample| &mut sample.headers);
+    let ProcessOptions { reset, postgres_template, env, security, users, .. } =
+        &mut application.process;
+    let check = application.results.contract.iter_mut().flat_map(|contract| &mut contract.check);
+    let scripts = reset
+        .iter_mut()
+        .chain(&mut application.results.commands)
+        .chain(check)
+        .map(|script| ("-c", script));
+    let templates = application.input.samples.iter_mut().chain(&mut application.input.preload);
+    let headers = templates.flat_map(|sample| &mut sample.headers);
     let assignments = env.iter_mut().chain(security).chain(headers).map(|entry| ("--env", entry));
-    scripts.chain(assignments).chain(users.iter_mut().map(|user| ("--user", user))).collect()
+    let template = postgres_template.iter_mut().map(|url| ("--postgres-template", url));
+    scripts
+        .chain(assignments)
+        .chain(users.iter_mut().map(|user| ("--user", user)))
+        .chain(template)
+        .collect()
 }
 
 impl Secrets {

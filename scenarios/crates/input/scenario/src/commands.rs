@@ -14,7 +14,11 @@ fn list_commands(application: &Application) -> String {
     let mut parts = vec![format!("command `{}`", shell::join(&application.process.command))];
     parts.extend(application.process.reset.iter().map(|script| format!("reset `{script}`")));
     parts.extend(application.results.commands.iter().map(|script| format!("results `{script}`")));
+    parts.extend(application.contract().check.iter().map(|script| format!("check `{script}`")));
     parts.extend(application.process.env.iter().map(|variable| format!("env `{variable}`")));
+    if let Some(url) = &application.process.postgres_template {
+        parts.push(format!("`psql` to clone `{url}`"));
+    }
     if application.process.has_real_clock {
         parts.push("all without containment (`clock = \"real\"`)".to_owned());
     }

@@ -36,6 +36,7 @@
 pub mod action;
 pub mod admin;
 pub mod application;
+pub mod application_contract;
 pub mod application_io;
 pub mod application_secrets;
 pub mod build;
@@ -66,6 +67,7 @@ mod names;
 pub mod node_change;
 mod parser;
 pub mod plan;
+pub mod postgres_template;
 mod print;
 pub mod quorum_changes;
 pub mod record;

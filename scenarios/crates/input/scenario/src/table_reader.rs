@@ -461,6 +461,26 @@ impl<'a> TableReader<'a> {
         )
     }
 
+    /// Reads one table, or an array of tables with the same keys.
+    pub fn table_or_tables<T>(
+        &mut self,
+        key: Key,
+        description: &str,
+        read: fn(&mut TableReader<'_>) -> Option<T>,
+    ) -> Vec<T> {
+        let schema = || json!({ "anyOf": [describe("", read), array(describe("", read))] });
+        let Some(value) = self.value(key, description, schema) else { return Vec::new() };
+        let values = match value.get_ref() {
+            DeValue::Array(elements) => elements.iter().collect(),
+            _ => vec![value],
+        };
+        let name = format!("`{key}`");
+        values
+            .into_iter()
+            .flat_map(|value| TableReader::read(value, &name, self.cx, read))
+            .collect()
+    }
+
     /// Reads the table at `key`.
     pub fn table<T>(
         &mut self,

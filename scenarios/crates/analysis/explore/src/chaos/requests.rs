@@ -30,9 +30,9 @@ pub(super) fn step(
         pattern = pattern.topic(client.work.topic()?);
     }
 
-    // An injected authorization error would be inconsistent with the cluster's other responses.
+    // An injected permanent error would be inconsistent with the cluster's other responses.
     let mut codes = errors::of_api(api).to_vec();
-    codes.retain(|code| *code != error::TOPIC_AUTHORIZATION_FAILED);
+    codes.retain(|code| !errors::NOT_RETRIABLE.contains(code));
     let killed = kill(Selector::node(&client.id)).lasting(lasts.min(REPEAT_TIME_MAX));
     let fault = match rng.below(8) {
         0 => return Some(killed.request(pattern).starting(at)),

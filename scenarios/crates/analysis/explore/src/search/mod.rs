@@ -1,22 +1,23 @@
 //! Tests an application that has no timeline: first in a fault-free baseline run, then with one
-//! fault at a time. Each trial is an ordinary scenario, so a failing one can be replayed and
-//! shrunk.
+//! fault at a time, and with further faults in the code that a fault leads to. Each trial is an
+//! ordinary scenario, so a failing one can be replayed and shrunk.
 
+mod follow_ups;
 mod points;
+mod rounds;
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
-use application::verdict::{AT_RISK, LOST, RECOVERS};
+use application::verdict::{LOST, RECOVERS};
 use cluster::Cluster;
 use kafka_wire::Api;
+pub use process::Cancellation;
 use process::ProcessCache;
 use render::search::{PointOutcome, Search, TriedPoint};
 use report::application::{ApplicationReport, ClientProfile};
-use report::run::{Run, Verdict};
+use report::run::{InconclusiveKind, InconclusiveReason, Run, Verdict};
 use runner::interactive::InteractiveRun;
 use runner::{ApplicationOptions, RunObserver, add_cluster_errors};
 use scenario::application::Application;
@@ -39,12 +40,14 @@ const PARTITIONS_MAX: i32 = 100;
 const JOBS_PER_CORE_MAX: f64 = 16.0;
 /// The share of each core that parallel runs on the real clock should use.
 const TARGET_LOAD: f64 = 0.5;
+/// How far the confirmation of a result may exceed the time limit.
+const CONFIRMATION_TIME: Duration = Duration::from_secs(120);
 
 /// The options of a fault search.
 pub struct SearchOptions<'a> {
     /// The seed for every run.
     pub seed: u64,
-    /// The time limit for the injection points. If any remain untested, the result is inconclusive.
+    /// The time limit for the whole search. If it expires, the result cannot be a pass.
     pub time_limit: Duration,
     /// The maximum number of injection points to test.
     pub points_max: Option<usize>,
@@ -57,8 +60,10 @@ pub struct SearchOptions<'a> {
     pub is_cold_start: bool,
     /// The number of parallel runs; by default, as many as the cores allow.
     pub jobs: Option<usize>,
-    /// Returns `true` to end the search early, as the time limit does.
-    pub is_cancelled: &'a (dyn Fn() -> bool + Sync),
+    /// Ends the search early, as the time limit does.
+    pub cancellation: Cancellation,
+    /// Called with a description of each phase before and after the injection points.
+    pub on_phase: &'a (dyn Fn(&'static str) + Sync),
     /// Called with the number of finished injection points and the total.
     pub on_progress: &'a (dyn Fn(usize, usize) + Sync),
 }
@@ -67,13 +72,14 @@ impl Default for SearchOptions<'_> {
     fn default() -> Self {
         Self {
             seed: 1,
-            time_limit: Duration::from_secs(600),
+            time_limit: Duration::from_secs(20 * 60),
             points_max: None,
             skip: &[],
             denies_known: false,
             is_cold_start: false,
             jobs: None,
-            is_cancelled: &|| false,
+            cancellation: Cancellation::default(),
+            on_phase: &|_| {},
             on_progress: &|_, _| {},
         }
     }
@@ -155,7 +161,8 @@ pub fn search(
     // Parallel runs would share the state that the application keeps outside the simulation.
     let jobs = if application.has_outside_state() { 1 } else { options.jobs.unwrap_or(cores) };
     let notes = Vec::new();
-    let shortcuts = ApplicationOptions::default();
+    let cancellation = options.cancellation.with_limit(options.time_limit);
+    let shortcuts = ApplicationOptions { cancellation, ..ApplicationOptions::default() };
     let searcher = Searcher { target, cluster, options, base, application, jobs, notes, shortcuts };
 
     // Some runs execute on the searcher's own thread, which therefore needs a large stack.
@@ -182,10 +189,16 @@ impl Trial {
         self.run.application.as_deref().expect("the scenario has an application")
     }
 
-    /// Whether the only violation is an offset committed too early. A crash at the right moment
-    /// would turn that into a lost record, which is a more convincing result.
-    fn is_only_at_risk(&self) -> bool {
-        matches!(&self.run.violations[..], [only] if only.invariant == AT_RISK.name)
+    fn was_evaluated(&self) -> bool {
+        !self.report().summary.is_empty()
+    }
+
+    /// Whether the run was evaluated under a drafted contract, and had no other problem.
+    fn lacks_only_contract(&self) -> bool {
+        let reasons = &self.run.inconclusive_reasons;
+        self.run.verdict == Verdict::Inconclusive
+            && !reasons.is_empty()
+            && reasons.iter().all(|reason| reason.kind == InconclusiveKind::Contract)
     }
 
     /// Describes the known client library bug and its workaround, if that bug is the only problem.
@@ -204,7 +217,7 @@ impl Trial {
     }
 
     fn has_worked(&self) -> bool {
-        self.run.verdict == Verdict::Pass || self.is_only_at_risk()
+        self.run.verdict == Verdict::Pass || self.lacks_only_contract()
     }
 
     fn has_worked_like(&self, baseline: &Self) -> bool {
@@ -214,33 +227,33 @@ impl Trial {
     /// Whether this run with two instances only shows that they need the same port or file.
     fn has_conflict(&self, with_one_instance: &Self) -> bool {
         let has_loss = self.report().failed_records.contains_key(LOST.name);
-        self.run.verdict == Verdict::Inconclusive
+        self.run.verdict == Verdict::Inconclusive && !self.was_evaluated()
             || self.report().crashes > with_one_instance.report().crashes && !has_loss
     }
 
-    fn outcome(&self, point: &Point) -> PointOutcome {
-        let was_evaluated = !self.report().summary.is_empty();
-        let has_fault = !point.scenario.steps.is_empty()
-            || point
-                .scenario
-                .application
-                .as_ref()
-                .is_some_and(|app| app.process.call_fault.is_some());
-        let was_injected = !self.run.steps.is_empty() || self.report().call_fault.is_some();
-
-        match self.run.verdict {
-            Verdict::Fail => PointOutcome::Failed,
-            _ if was_evaluated && has_fault && !was_injected => PointOutcome::NotReached,
-            Verdict::Inconclusive => PointOutcome::Inconclusive,
-            Verdict::Pass if self.report().crashes > 0 => PointOutcome::PassedAfterCrash,
-            Verdict::Pass => PointOutcome::Passed,
-        }
+    /// Whether the run lacked a call or request at which the point injects a fault.
+    fn has_missed(&self, point: &Point) -> bool {
+        let application = point.scenario.application.as_ref();
+        let call_faults =
+            application.map_or(0, |application| application.process.call_faults.len());
+        let has_step = point.steps.is_empty()
+            || self.run.steps.iter().any(|step| point.steps.contains(&step.id));
+        self.was_evaluated() && (!has_step || self.report().call_faults.len() < call_faults)
     }
 
     fn first_problem(&self) -> Option<&String> {
         let inconclusive = self.run.inconclusive_reasons.first().map(|reason| &reason.message);
         self.run.violations.first().map(|violation| &violation.message).or(inconclusive)
     }
+}
+
+fn is_cancellation(reason: &InconclusiveReason) -> bool {
+    reason.kind == InconclusiveKind::Cancelled
+}
+
+/// Whether the run was cancelled before it had a result.
+fn was_cancelled(run: &Run) -> bool {
+    run.verdict == Verdict::Inconclusive && run.inconclusive_reasons.iter().any(is_cancellation)
 }
 
 struct Searcher<'a> {
@@ -259,7 +272,8 @@ impl Searcher<'_> {
     fn search(mut self) -> Search {
         let started = Instant::now();
         let cpu_before = process::cpu_time_of_children();
-        let is_search = self.base.steps.is_empty() && self.application.process.call_fault.is_none();
+        let is_search =
+            self.base.steps.is_empty() && self.application.process.call_faults.is_empty();
         let adds_topics = is_search && self.application.results.other_topics.is_none();
 
         let mut first = self.run_first(adds_topics);
@@ -283,6 +297,9 @@ impl Searcher<'_> {
 
         // A failure can only be attributed to a fault if the baseline passes repeatably.
         let (second, with_two_instances) = self.repeat(&first);
+        if was_cancelled(&second.run) {
+            return self.finish(second, Vec::new());
+        }
         if !second.has_worked() {
             let note = "the first fault-free run passed, but the second did not. If the \
                  application keeps state, store it in REHEARSAL_STATE or provide a `reset` \
@@ -298,8 +315,9 @@ impl Searcher<'_> {
             self.notes.push(note.to_owned());
         }
 
-        let mut has_rebalances = first.report().client.group.is_some();
+        let mut has_rebalances = !first.report().client.groups.is_empty();
         match with_two_instances {
+            Some(trial) if was_cancelled(&trial.run) => return self.finish(trial, Vec::new()),
             Some(trial) if trial.has_conflict(&first) => {
                 has_rebalances = false;
                 let note = "rebalances were not tested, because two instances cannot run at the \
@@ -320,11 +338,12 @@ impl Searcher<'_> {
 
     /// Runs the base scenario with an empty process cache, which offers no shortcut yet.
     fn run_first(&mut self, needs_all_topics: bool) -> Trial {
+        (self.options.on_phase)("the first run and its baseline runs");
         self.shortcuts.processes =
             if self.options.is_cold_start { None } else { ProcessCache::new().ok().map(Arc::new) };
         let options = ApplicationOptions { needs_all_topics, ..self.shortcuts.clone() };
         let trial = self.run_with_fallback(&self.base, options, &|| false);
-        Trial { has_shortcuts: false, ..trial.expect("the run is never cancelled") }
+        Trial { has_shortcuts: false, ..trial.expect("the run is never discarded") }
     }
 
     /// Adds the topics that the application expects to exist. Returns whether there are any.
@@ -346,8 +365,9 @@ impl Searcher<'_> {
     /// Repeats the baseline run in parallel with a second run. For a consumer group member, the
     /// second run has two instances.
     fn repeat(&mut self, first: &Trial) -> (Trial, Option<Trial>) {
+        (self.options.on_phase)("repeating the fault-free run");
         let needs_two_instances =
-            first.report().client.group.is_some() && self.application.process.instances == 1;
+            !first.report().client.groups.is_empty() && self.application.process.instances == 1;
         let mut second = self.base.clone();
         if needs_two_instances {
             application_of(&mut second).process.instances = 2;
@@ -364,7 +384,11 @@ impl Searcher<'_> {
             !trials[1].has_worked_like(first)
         };
         let has_conflict = !trials[0].has_worked_like(first) || has_second_failed;
-        if has_conflict && self.application.process.has_real_clock && self.jobs > 1 {
+        if has_conflict
+            && self.application.process.has_real_clock
+            && self.jobs > 1
+            && !self.is_cancelled()
+        {
             self.jobs = 1;
             self.notes.push(
                 "parallel runs interfered with each other, so they were executed sequentially"
@@ -392,20 +416,21 @@ impl Searcher<'_> {
         }
     }
 
-    /// Returns all injection points, and how many of them come from `add_worst_crashes`. Those are
-    /// listed first.
-    fn list_points(
-        &mut self,
-        report: &ApplicationReport,
-        has_rebalances: bool,
-    ) -> (Vec<Point>, usize) {
+    /// Returns the injection points of the fault-free run, in rounds. A round ends after the faults
+    /// that most often lead to error handling, so that its code is faulted early.
+    fn list_points(&mut self, report: &ApplicationReport, has_rebalances: bool) -> Vec<Vec<Point>> {
         let client = &report.client;
         let application = &self.application;
         let mut points = Points::new(&self.base, application, client);
         points.add_worst_crashes();
-        let worst_crashes = points.all.len();
+        if let Some(site) = &report.activity.early_commit {
+            points.add_kill_at_commit(site);
+        }
 
         points.add_call_faults(&report.calls);
+        if has_rebalances {
+            points.add_pauses_at_calls(&report.calls);
+        }
         if application.input.topic.is_some() {
             points.add_call_faults_in_backlog(&report.calls, report.records);
         }
@@ -425,140 +450,43 @@ impl Searcher<'_> {
             self.notes.push(note.to_owned());
         }
 
+        let mut rounds = vec![std::mem::take(&mut points.all)];
+
         points.add_lost_leader();
         if has_rebalances {
             points.add_rebalances();
+            points.add_returning_partitions();
         }
         points.add_stalled_backlogs(has_rebalances);
-        for api in Api::ALL.iter() {
+        points.add_request_faults(Api::Produce);
+        rounds.push(std::mem::take(&mut points.all));
+
+        for api in Api::ALL.iter().filter(|api| **api != Api::Produce) {
             points.add_request_faults(*api);
         }
         points.add_lost_nodes();
         points.add_errors_for_samples();
         points.add_long_outage();
         points.add_other_outputs();
-        (points.all, worst_crashes)
-    }
-
-    fn is_skipped(&self, point: &Point) -> bool {
-        self.options.skip.iter().any(|text| point.title.contains(text))
-    }
-
-    fn try_points(mut self, first: Trial, has_rebalances: bool) -> Search {
-        let (points, worst_crashes) = self.list_points(first.report(), has_rebalances);
-        let deadline = Instant::now() + self.options.time_limit;
-        // Skipped points do not count towards `points_max`.
-        let mut selected = (0..points.len()).filter(|index| !self.is_skipped(&points[*index]));
-        let wanted =
-            self.options.points_max.and_then(|max| selected.nth(max)).unwrap_or(points.len());
-
-        // Injection points from this index onwards are no longer needed.
-        let end = AtomicUsize::new(if first.is_only_at_risk() {
-            worst_crashes.min(wanted)
-        } else {
-            wanted
-        });
-        let done = AtomicUsize::new(0);
-
-        let results = parallel::map(self.jobs, points.len(), |index| {
-            (self.options.on_progress)(done.load(Relaxed), wanted);
-            if self.is_skipped(&points[index]) {
-                return (PointOutcome::Skipped, None);
-            }
-
-            let is_cancelled = || {
-                index >= end.load(Relaxed)
-                    || Instant::now() > deadline
-                    || (self.options.is_cancelled)()
-            };
-            let Some(trial) = self.run_point(&points[index], &is_cancelled) else {
-                return (PointOutcome::NotTried, None);
-            };
-            done.fetch_add(1, Relaxed);
-
-            if !self.options.denies_known && trial.library_bug().is_some() {
-                return (PointOutcome::StalledByLibrary, Some(trial));
-            }
-            if trial.is_only_at_risk() {
-                // The worst crashes still run, because they may turn the risk into a loss.
-                end.fetch_min(index.max(worst_crashes), Relaxed);
-            } else if trial.run.verdict == Verdict::Fail {
-                // If runs are reproducible, always report the first failing injection point in the
-                // list, so that the result is reproducible too.
-                end.fetch_min(if trial.run.is_reproducible() { index } else { 0 }, Relaxed);
-            }
-
-            let outcome = trial.outcome(&points[index]);
-            let is_needed = matches!(outcome, PointOutcome::Failed | PointOutcome::Inconclusive)
-                || points[index].repeats_keys;
-            if is_needed { (outcome, Some(trial)) } else { (outcome, None) }
-        });
-
-        self.conclude(first, points, results)
-    }
-
-    /// Builds the result from the worst run. `results` has a run for each injection point that did
-    /// not pass.
-    fn conclude(
-        mut self,
-        first: Trial,
-        points: Vec<Point>,
-        results: Vec<(PointOutcome, Option<Trial>)>,
-    ) -> Search {
-        assert_eq!(points.len(), results.len(), "every injection point has an outcome");
-
-        let mut tried = Vec::new();
-        let filtered = first.report().inputs_without_result;
-        let mut candidates = vec![(first, None)];
-        for (Point { title, repeats_keys, .. }, (mut outcome, trial)) in
-            points.into_iter().zip(results)
-        {
-            if outcome == PointOutcome::StalledByLibrary {
-                if let Some(note) = trial.and_then(|trial| trial.library_bug())
-                    && !self.notes.contains(&note)
-                {
-                    self.notes.push(note);
-                }
-            } else if repeats_keys && outcome != PointOutcome::Failed {
-                // Keeping one result per key is correct for some applications, and a bug in others.
-                if outcome == PointOutcome::Inconclusive
-                    || trial.is_some_and(|trial| trial.report().inputs_without_result > filtered)
-                {
-                    outcome = PointOutcome::NotComparable;
-                    let note = "if keys repeat, not every input has a result of its own. Unless \
-                         that is intended, test with --keys 12 --one-result-per-input";
-                    self.notes.push(note.to_owned());
-                }
-            } else if let Some(trial) = trial {
-                candidates.push((trial, Some(title.clone())));
-            }
-            tried.push(TriedPoint::new(title, outcome));
-        }
-
-        // `max_by_key` returns the last of equal runs, but the first should be reported.
-        let worst = candidates
-            .into_iter()
-            .rev()
-            .max_by_key(|(trial, _)| (trial.run.verdict, !trial.is_only_at_risk()));
-        let (worst, title) = worst.expect("the baseline run is always a candidate");
-        let mut search = self.finish(worst, tried);
-        search.point = title;
-        search
+        rounds.push(points.all);
+        rounds
     }
 
     /// Repeats a run that did not pass without shortcuts, so that its scenario replays it.
     fn confirm(&mut self, mut trial: Trial) -> Trial {
         if trial.run.verdict == Verdict::Pass
             || !trial.has_shortcuts
+            || was_cancelled(&trial.run)
             || self.application.process.has_real_clock
         {
             return trial;
         }
 
-        let deadline = Instant::now() + self.options.time_limit;
-        let is_cancelled = || Instant::now() > deadline || (self.options.is_cancelled)();
-        let options = ApplicationOptions { is_exact: true, ..self.shortcuts.clone() };
-        let note = match self.run_with_fallback(&trial.scenario, options, &is_cancelled) {
+        (self.options.on_phase)("confirming the result from a cold start");
+        let cancellation = self.shortcuts.cancellation.extended_by(CONFIRMATION_TIME);
+        let options = ApplicationOptions { is_exact: true, cancellation, ..self.shortcuts.clone() };
+        let replay = self.run_with_fallback(&trial.scenario, options, &|| false);
+        let note = match replay.filter(|replay| !was_cancelled(&replay.run)) {
             Some(replay) if replay.run.verdict >= trial.run.verdict => return replay,
             Some(_) => {
                 "a replay from a cold start did not reproduce this result. If the application \
@@ -583,14 +511,7 @@ impl Searcher<'_> {
             problem.clone()
         } else if left > 0 {
             verdict = Verdict::Inconclusive;
-            format!("no failures, but {left} injection points were not tested within the limit")
-        } else if !points.is_empty()
-            && trial.report().client.acks.is_some_and(|acks| acks != ACKS_ALL)
-        {
-            verdict = Verdict::Inconclusive;
-            "no records were lost in this test, but without acks=all a leader failure can lose \
-             acknowledged records"
-                .to_owned()
+            format!("no failures, but {left} injection points were not tested")
         } else {
             let once =
                 if application.results.is_exactly_once { "exactly once" } else { "at least once" };
@@ -630,7 +551,7 @@ impl Searcher<'_> {
                  transactional, test it with `transactional-input`";
             self.notes.push(note.to_owned());
         }
-        if client.acks.is_some_and(|acks| acks != ACKS_ALL) {
+        if !has_tried_points && client.acks.is_some_and(|acks| acks != ACKS_ALL) {
             let note = "without acks=all, a leader failure can lose acknowledged records";
             self.notes.push(note.to_owned());
         }
@@ -641,33 +562,29 @@ impl Searcher<'_> {
         }
     }
 
+    /// Whether the time limit has expired, or the search was interrupted.
+    fn is_cancelled(&self) -> bool {
+        self.shortcuts.cancellation.is_cancelled()
+    }
+
     fn run(&self, scenario: &Scenario) -> Trial {
-        self.run_unless(scenario, &|| false).expect("the run is never cancelled")
+        self.run_with_fallback(scenario, self.shortcuts.clone(), &|| false)
+            .expect("the run is never discarded")
     }
 
     /// Runs a scenario as `rehearsal run` does.
     fn run_exactly(&self, scenario: &Scenario) -> Trial {
         let options = ApplicationOptions { is_exact: true, ..self.shortcuts.clone() };
-        self.run_with_fallback(scenario, options, &|| false).expect("the run is never cancelled")
+        self.run_with_fallback(scenario, options, &|| false).expect("the run is never discarded")
     }
 
-    /// An application that makes one call for a whole batch makes few calls in a backlog. If the
-    /// faulted call is never made, an earlier one with the same name is faulted instead.
-    fn run_point(&self, point: &Point, is_cancelled: &dyn Fn() -> bool) -> Option<Trial> {
-        let trial = self.run_unless(&point.scenario, is_cancelled)?;
-        let mut scenario = point.scenario.clone();
-        if trial.outcome(point) == PointOutcome::NotReached
-            && let Some(fault) = &mut application_of(&mut scenario).process.call_fault
-            && let Some(site) = trial.report().calls.iter().rfind(|site| site.name == fault.call)
-        {
-            fault.nth = site.nth;
-            return self.run_unless(&scenario, is_cancelled);
-        }
-        Some(trial)
-    }
-
+    /// Returns `None` if this run or the whole search is cancelled.
     fn run_unless(&self, scenario: &Scenario, is_cancelled: &dyn Fn() -> bool) -> Option<Trial> {
+        if self.is_cancelled() {
+            return None;
+        }
         self.run_with_fallback(scenario, self.shortcuts.clone(), is_cancelled)
+            .filter(|trial| !was_cancelled(&trial.run))
     }
 
     /// Repeats the run if it finds that the application cannot be restored from snapshots.
@@ -707,6 +624,10 @@ impl Searcher<'_> {
 
         let mut run = running.finish();
         add_cluster_errors(&mut run, &cluster);
-        Some(Trial { scenario: record::record(scenario, &cluster, &run, &[]), run, has_shortcuts })
+        let mut scenario = record::record(scenario, &cluster, &run, &[]);
+        if run.inconclusive_reasons.iter().any(is_cancellation) {
+            scenario.fingerprint = None;
+        }
+        Some(Trial { scenario, run, has_shortcuts })
     }
 }

@@ -1,4 +1,4 @@
-//! Generates the injection points from the requests of the baseline run. The faults that most often
+//! Generates the injection points from the calls and requests of a run. The faults that most often
 //! expose bugs come first.
 
 use std::collections::BTreeSet;
@@ -7,6 +7,7 @@ use cluster::RestartPolicy;
 use kafka_proxy::{RequestFault, errors};
 use kafka_wire::{Api, error};
 use machine::Duration;
+use report::activity::{Operation, RequestSite, Site};
 use report::application::{CallSite, ClientProfile};
 use scenario::Scenario;
 use scenario::application::Application;
@@ -17,8 +18,6 @@ use scenario::build::{
 };
 use scenario::selector::{Role, Selector};
 
-/// The id of the first step of an injection point.
-pub(super) const FIRST: &str = "fault";
 /// Longer than `request.timeout.ms`.
 const DELAY: Duration = Duration::from_secs(35);
 /// Longer than the broker session timeout in any Kafka version, so that another broker takes over.
@@ -33,15 +32,8 @@ const KEYS: u64 = 12;
 const SAMPLES_MAX: usize = 12;
 /// How a Produce request encodes `acks=all`.
 pub(super) const ACKS_ALL: i16 = -1;
-/// The default `group.consumer.session.timeout.ms`, which does not appear in any request.
-const DEFAULT_SESSION_MS: i32 = 45_000;
 /// The APIs that commit offsets. A crash at their responses is among the first injection points.
 const COMMIT_APIS: [Api; 2] = [Api::OffsetCommit, Api::EndTxn];
-
-/// The broker that receives the request that triggers the first step.
-fn trigger_broker() -> Selector {
-    Selector::trigger_node(FIRST)
-}
 
 /// The application under test in a scenario.
 pub(super) fn application_of(scenario: &mut Scenario) -> &mut Application {
@@ -60,13 +52,55 @@ fn third_of_share(requests: u64, instances: u32) -> u64 {
     requests.div_ceil(3 * u64::from(instances))
 }
 
-/// An injection point: one fault at one moment.
+/// Whether a fault in this call tests anything that the other faults do not.
+fn suits(action: CallAction, site: &CallSite) -> bool {
+    use CallAction::*;
+    match action {
+        KillBefore | KillAfter | Hang | Fail => true,
+        Deadlock | RepeatDeadlock => site.is_statement,
+        Status400 | Status429 | Status500 | Repeat429 | Repeat500 => site.is_http,
+        _ if site.is_file => false,
+        LoseResponse | Outage => true,
+        RespondLate | Pause => site.may_write,
+        // Without a connection to set up, this is the same as an outage.
+        RepeatFail if site.is_http => false,
+        Block | RepeatFail | ShortOutage | OutageThenKill | OutageThenStop => {
+            site.may_write || site.is_statement
+        }
+    }
+}
+
+/// Faults of the same kind are assumed to reach the same error handler.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum FaultKind {
+    Call(String, CallAction),
+    /// A fault in the retry of a call.
+    Retry(String, CallAction),
+    EarlyCommit,
+    /// A backlog without any fault.
+    Backlog,
+    /// Any fault, as the next process sees it.
+    Restart,
+    /// The fault with this title.
+    Other(String),
+}
+
+/// An injection point: one fault at one moment, on top of the faults of its ancestors.
 #[derive(Clone)]
 pub(super) struct Point {
     pub title: String,
     pub scenario: Scenario,
     /// Whether the input repeats its keys, so that its results may differ from the baseline's.
     pub repeats_keys: bool,
+    pub kind: FaultKind,
+    /// The ids of the point's own steps.
+    pub steps: Vec<String>,
+    /// The operation that counts as faulted once this point is reached.
+    pub operation: Option<Operation>,
+    /// The number of ancestors, plus one.
+    pub depth: usize,
+    /// The operations in the runs of the ancestors.
+    pub known: BTreeSet<Operation>,
 }
 
 pub(super) struct Points<'a> {
@@ -74,7 +108,9 @@ pub(super) struct Points<'a> {
     application: &'a Application,
     client: &'a ClientProfile,
     /// The topic whose Produce requests are faulted.
-    output: Option<&'a String>,
+    output: Option<String>,
+    /// The request to fault, instead of one about a third into the run.
+    target: Option<RequestSite>,
     pub all: Vec<Point>,
 }
 
@@ -90,8 +126,37 @@ impl<'a> Points<'a> {
             .output
             .as_ref()
             .filter(|topic| client.output_requests.contains_key(*topic));
-        let output = declared.or(busiest.map(|(topic, _)| topic));
-        Self { base, application, client, output, all: Vec::new() }
+        let output = declared.or(busiest.map(|(topic, _)| topic)).cloned();
+        Self { base, application, client, output, target: None, all: Vec::new() }
+    }
+
+    /// Returns the points as children of `parent`, whose run had these operations.
+    pub fn on_top_of(mut self, parent: &Point, operations: &BTreeSet<Operation>) -> Vec<Point> {
+        for point in &mut self.all {
+            point.title = format!("{}, then {}", parent.title, point.title);
+            point.scenario.description.clone_from(&point.title);
+            point.depth = parent.depth + 1;
+            point.known = &parent.known | operations;
+            allow_restart(application_of(&mut point.scenario));
+        }
+        self.all
+    }
+
+    /// The id of the step with this index among an injection point's own steps.
+    fn step_id(&self, index: usize) -> String {
+        match self.base.steps.len() + index {
+            0 => "fault".to_owned(),
+            earlier => format!("fault{}", earlier + 1),
+        }
+    }
+
+    /// The broker that receives the request that triggers the first step.
+    fn trigger_broker(&self) -> Selector {
+        Selector::trigger_node(&self.step_id(0))
+    }
+
+    fn last(&mut self) -> &mut Point {
+        self.all.last_mut().expect("a point was just added")
     }
 
     /// Adds an injection point, and returns its application for further configuration.
@@ -102,13 +167,24 @@ impl<'a> Points<'a> {
     ) -> &mut Application {
         let title = title.into();
         let mut scenario = Builder::from(self.base.clone()).description(&title);
+        let mut ids = Vec::new();
         for (index, step) in steps.into_iter().enumerate() {
-            let step = if index == 0 { step.id(FIRST) } else { step };
-            scenario = scenario.step(step.best_effort(true));
+            let id = self.step_id(index);
+            scenario = scenario.step(step.id(&id).best_effort(true));
+            ids.push(id);
         }
 
         let scenario = scenario.try_into().expect("every step has a valid trigger and error code");
-        let point = self.all.push_mut(Point { title, scenario, repeats_keys: false });
+        let point = self.all.push_mut(Point {
+            kind: FaultKind::Other(title.clone()),
+            title,
+            scenario,
+            repeats_keys: false,
+            steps: ids,
+            operation: None,
+            depth: 1,
+            known: BTreeSet::new(),
+        });
         application_of(&mut point.scenario)
     }
 
@@ -117,7 +193,10 @@ impl<'a> Points<'a> {
     }
 
     fn first_instance(&self) -> String {
-        format!("{}-1", self.application.name)
+        match &self.target {
+            Some(target) => target.node.clone(),
+            None => format!("{}-1", self.application.name),
+        }
     }
 
     fn first_node(&self) -> Selector {
@@ -128,19 +207,25 @@ impl<'a> Points<'a> {
     /// work is shared by `instances` instances.
     fn request_among(&self, api: Api, instances: u32) -> Request {
         let mut request = request(api).from(&self.first_instance());
-        let mut count = self.count(api);
-        if let (Api::Produce, Some(topic)) = (api, self.output) {
+        if let (Api::Produce, Some(topic)) = (api, &self.output) {
             request = request.topic(topic.as_str());
-            count = self.client.output_requests[topic];
         }
+        request.nth(self.nth_among(api, instances))
+    }
 
+    fn nth_among(&self, api: Api, instances: u32) -> u64 {
         // The bridge's own FindCoordinator request comes first.
         let skipped = if api == Api::FindCoordinator && self.application.input.topic.is_some() {
             1
         } else {
             0
         };
-        request.nth(skipped + third_of_share(count, instances).max(1))
+        let count = match (&self.target, api, &self.output) {
+            (Some(target), ..) => return skipped + target.nth,
+            (None, Api::Produce, Some(topic)) => self.client.output_requests[topic],
+            _ => self.count(api),
+        };
+        skipped + third_of_share(count, instances).max(1)
     }
 
     fn request(&self, api: Api) -> Request {
@@ -154,11 +239,10 @@ impl<'a> Points<'a> {
 
     /// A duration long enough for the consumer group to reassign the instance's partitions.
     fn beyond_session(&self) -> Duration {
-        if self.client.group.is_none() {
+        if self.client.groups.is_empty() {
             return Duration::from_secs(2);
         }
-        let session = self.client.session_timeout_ms.unwrap_or(DEFAULT_SESSION_MS).unsigned_abs();
-        Duration::from_millis(session.into()) + Duration::from_secs(8)
+        application::beyond_session(self.client)
     }
 
     /// Kills the first instance and keeps it down until its session expires. A restarted process
@@ -170,7 +254,8 @@ impl<'a> Points<'a> {
 
     /// Adds the crashes that are most likely to lose a record whose offset was committed too early.
     pub fn add_worst_crashes(&mut self) {
-        self.add_crashes_during_outage();
+        self.add_kill_during_outage();
+        self.add_sigterm_during_outage();
         for api in COMMIT_APIS {
             if self.count(api) > 0 {
                 let title = format!("kill the application at the {} response", api.name());
@@ -182,49 +267,174 @@ impl<'a> Points<'a> {
     /// Repeats the faults in Produce requests for each further output topic, which may have its own
     /// producer and error handling.
     pub fn add_other_outputs(&mut self) {
-        let main = self.output;
-        for topic in self.client.output_requests.keys().filter(|topic| Some(*topic) != main) {
+        let main = self.output.clone();
+        for topic in
+            self.client.output_requests.keys().filter(|topic| Some(*topic) != main.as_ref())
+        {
             let first = self.all.len();
-            self.output = Some(topic);
-            self.add_crashes_during_outage();
+            self.output = Some(topic.clone());
+            self.add_kill_during_outage();
+            self.add_sigterm_during_outage();
             self.add_overtaken_batches();
             self.add_lost_leader();
             self.add_request_faults(Api::Produce);
             self.add_errors_for_samples();
             self.add_long_outage();
             for point in &mut self.all[first..] {
-                point.title += &format!(" ({topic})");
+                point.title += &format!(" (topic {topic})");
             }
         }
         self.output = main;
     }
 
+    fn add_call_fault(&mut self, title: String, fault: CallFault) -> &mut Application {
+        use CallAction::*;
+        self.add(title, []);
+        let point = self.last();
+        point.kind = FaultKind::Call(fault.call.clone(), fault.action);
+        point.operation = Some(Operation::Call(fault.call.clone()));
+        let application = application_of(&mut point.scenario);
+        if matches!(fault.action, KillBefore | KillAfter | Hang | OutageThenKill) {
+            allow_restart(application);
+        }
+        application.process.call_faults.push(fault);
+        application
+    }
+
+    /// Adds those of the faults that suit the call, and returns their points.
+    fn add_at_call(&mut self, site: &CallSite, actions: &[CallAction]) -> &mut [Point] {
+        let first = self.all.len();
+        for action in actions.iter().copied().filter(|action| suits(*action, site)) {
+            let fault = CallFault { call: site.name.clone(), nth: site.nth, action };
+            self.add_call_fault(fault.to_string(), fault);
+        }
+        &mut self.all[first..]
+    }
+
     /// Adds the faults in calls to dependencies and in file changes.
     pub fn add_call_faults(&mut self, sites: &[CallSite]) {
         use CallAction::*;
-        for action in [KillBefore, Fail, Deadlock, Hang, KillAfter, LoseResponse, Outage] {
+        let brief = [KillBefore, Fail, Deadlock, Hang, KillAfter, LoseResponse];
+        let statuses = [Status429, Status500, Status400];
+        let lasting = [ShortOutage, OutageThenKill, OutageThenStop, Outage, Block, RespondLate];
+        for action in brief.into_iter().chain(statuses).chain(lasting) {
+            let is_useful = match action {
+                // A `done` report cannot be atomic with the call that it reports.
+                KillAfter | LoseResponse | RespondLate => !self.client.has_reports,
+                // Without a dead-letter topic, dropping a rejected record may be intended.
+                Status400 => self.application.results.dead_letters.is_some(),
+                _ => true,
+            };
+            let is_slow = action == Hang || lasting.contains(&action);
             let mut seen = BTreeSet::new();
-            for CallSite { name, nth, is_file, is_statement, .. } in sites {
-                let is_useful = match action {
-                    KillBefore | Fail => true,
-                    Deadlock => *is_statement,
-                    Hang => seen.insert(name),
-                    // A `done` report cannot be atomic with the call that it reports.
-                    KillAfter => !self.client.has_reports,
-                    LoseResponse => !self.client.has_reports && !is_file,
-                    Outage => !is_file && seen.insert(name),
-                };
-                if !is_useful {
-                    continue;
-                }
-
-                let fault = CallFault { call: name.clone(), nth: *nth, action };
-                let point = self.add(fault.to_string(), []);
-                point.process.call_fault = Some(fault);
-                if matches!(action, KillBefore | KillAfter | Hang) {
-                    allow_restart(point);
+            for site in sites {
+                if is_useful && (!is_slow || seen.insert(&site.name)) {
+                    self.add_at_call(site, &[action]);
                 }
             }
+        }
+    }
+
+    /// Lets another instance take over a record between a check and the write that depends on it.
+    pub fn add_pauses_at_calls(&mut self, sites: &[CallSite]) {
+        let instances = self.application.process.instances.max(2);
+        let mut seen = BTreeSet::new();
+        for site in sites.iter().filter(|site| seen.insert(&site.name)) {
+            for point in self.add_at_call(site, &[CallAction::Pause]) {
+                application_of(&mut point.scenario).process.instances = instances;
+            }
+        }
+    }
+
+    /// Fails the retry that followed `action`. With `exhausts`, all further retries fail too.
+    pub fn add_retry_faults(&mut self, site: &CallSite, action: CallAction, exhausts: bool) {
+        use CallAction::*;
+        let actions: &[CallAction] = match action {
+            Fail if exhausts => &[Fail, RepeatFail],
+            Deadlock if exhausts => &[Fail, RepeatDeadlock],
+            Status429 if exhausts => &[Fail, Repeat429],
+            Status500 if exhausts => &[Fail, Repeat500],
+            Fail | Deadlock | Status400 | Status429 | Status500 | LoseResponse | Block => &[Fail],
+            _ => return,
+        };
+        for &next in actions {
+            for point in self.add_at_call(site, &[next]) {
+                point.kind = FaultKind::Retry(site.name.clone(), next);
+            }
+        }
+    }
+
+    pub fn add_kill_at_commit(&mut self, site: &RequestSite) {
+        self.target = Some(site.clone());
+        let step = self.kill_program().response(self.request(Api::OffsetCommit));
+        self.add("kill the application after an early commit", [step]);
+        self.last().kind = FaultKind::EarlyCommit;
+        self.target = None;
+    }
+
+    /// Adds the faults in an operation that another fault has led to: all of them the first time,
+    /// and then only those that reveal an unchecked result.
+    pub fn add_operation(&mut self, operation: &Operation, site: &Site, is_first: bool) {
+        let first = self.all.len();
+        match site {
+            Site::Call(site) => self.add_new_call(operation, site, is_first),
+            Site::Request(site) => {
+                self.target = Some(site.clone());
+                match operation {
+                    Operation::Produce(topic) => self.add_new_topic(topic, is_first),
+                    Operation::Request(name) if is_first => self.add_new_api(name),
+                    _ => {}
+                }
+                self.target = None;
+            }
+        }
+        for point in &mut self.all[first..] {
+            point.operation = Some(operation.clone());
+        }
+    }
+
+    fn add_new_call(&mut self, operation: &Operation, site: &CallSite, is_first: bool) {
+        use CallAction::*;
+        let actions: &[CallAction] = match operation {
+            // Frameworks make many calls at startup. What matters is whether they restore state.
+            Operation::StartupCall(_) if is_first && site.is_http => {
+                &[Fail, Status429, Status500, Outage, Block]
+            }
+            Operation::StartupCall(_) if is_first || site.is_statement || site.may_write => {
+                &[Fail, Deadlock]
+            }
+            _ if is_first => return self.add_call_faults(std::slice::from_ref(site)),
+            _ if site.may_write => &[Fail, Hang],
+            _ => return,
+        };
+        self.add_at_call(site, actions);
+    }
+
+    fn add_new_topic(&mut self, topic: &str, is_first: bool) {
+        let first = self.all.len();
+        self.output = Some(topic.to_owned());
+        self.add_kill_during_outage();
+        if is_first {
+            self.add_sigterm_during_outage();
+            self.add_request_faults(Api::Produce);
+            self.add_lost_leader();
+            self.add_long_outage();
+        } else {
+            let error = "TOPIC_AUTHORIZATION_FAILED";
+            let step = return_error(self.request(Api::Produce), error);
+            self.add(format!("return {error} for Produce"), [step]);
+        }
+        for point in &mut self.all[first..] {
+            point.title += &format!(" (topic {topic})");
+        }
+    }
+
+    fn add_new_api(&mut self, name: &str) {
+        let api = *Api::ALL.iter().find(|api| api.name() == name).expect("the request was decoded");
+        self.add(format!("drop the {name} response"), [drop_response(self.request(api))]);
+        if let Some(&code) = errors::of_api(api).first() {
+            let step = return_error(self.request(api), &error::name(code));
+            self.add(format!("{} {name}", RequestFault::ReturnError(code)), [step]);
         }
     }
 
@@ -240,8 +450,7 @@ impl<'a> Points<'a> {
             for action in actions {
                 let fault = CallFault { call: site.name.clone(), nth: site.nth / 2 + 1, action };
                 let what = action.describe(&format!("`{}`", site.name));
-                let point = self.add(format!("during a backlog, {what}"), []);
-                point.process.call_fault = Some(fault);
+                let point = self.add_call_fault(format!("during a backlog, {what}"), fault);
                 point.input.records_per_second = BACKLOG_RATE;
                 allow_restart(point);
             }
@@ -251,9 +460,8 @@ impl<'a> Points<'a> {
     /// Rejects the Produce requests that follow the usual one, because each sample may have its own
     /// error handling.
     pub fn add_errors_for_samples(&mut self) {
-        let (Some(topic), Some(ACKS_ALL | 1)) = (self.output, self.client.acks) else { return };
-        let first =
-            third_of_share(self.client.output_requests[topic], self.application.process.instances);
+        let (Some(_), Some(ACKS_ALL | 1)) = (&self.output, self.client.acks) else { return };
+        let first = self.nth_among(Api::Produce, self.application.process.instances);
         for nth in (first + 1..).take(self.application.input.samples.len().min(SAMPLES_MAX) - 1) {
             let error = "TOPIC_AUTHORIZATION_FAILED";
             let step = return_error(self.request(Api::Produce).nth(nth), error);
@@ -269,26 +477,29 @@ impl<'a> Points<'a> {
         }
     }
 
-    fn add_crashes_during_outage(&mut self) {
-        if self.output.is_some() {
-            let produce = self.request(Api::Produce);
-            // With acks=0, there is no response that could carry an error.
-            let outage = if self.client.acks == Some(0) {
-                drop_request(produce)
-            } else {
-                return_error(produce, "NOT_LEADER_OR_FOLLOWER")
-            };
-            let outage = outage.lasting(STALL);
+    /// `signal` must arrive before the outage ends, which is after `STALL`.
+    fn add_during_outage(&mut self, what: &str, signal: Step) {
+        let Some(topic) = self.output.clone() else { return };
+        let produce = self.request(Api::Produce);
+        // With acks=0, there is no response that could carry an error.
+        let outage = if self.client.acks == Some(0) {
+            drop_request(produce)
+        } else {
+            return_error(produce, "NOT_LEADER_OR_FOLLOWER")
+        };
+        let title = format!("make the output topic unavailable, then {what}");
+        self.add(title, [outage.lasting(STALL), signal]);
+        self.last().operation = Some(Operation::Produce(topic));
+    }
 
-            // Both signals arrive before the outage ends, which is after `STALL`.
-            let killed = self.kill_program().at(time_of(FIRST) + secs(11));
-            self.add(
-                "make the output topic unavailable, then kill the application",
-                [outage.clone(), killed],
-            );
-            let stopped = stop(self.first_node()).at(time_of(FIRST) + secs(8)).lasting(secs(6));
-            self.add("make the output topic unavailable, then send SIGTERM", [outage, stopped]);
-        }
+    fn add_kill_during_outage(&mut self) {
+        let killed = self.kill_program().at(time_of(&self.step_id(0)) + secs(11));
+        self.add_during_outage("kill the application", killed);
+    }
+
+    fn add_sigterm_during_outage(&mut self) {
+        let stopped = stop(self.first_node()).at(time_of(&self.step_id(0)) + secs(8));
+        self.add_during_outage("send SIGTERM", stopped.lasting(secs(6)));
     }
 
     /// Adds an injection point with an input backlog, so that the step occurs during a large batch.
@@ -299,6 +510,24 @@ impl<'a> Points<'a> {
         point.input.records = Some(BACKLOG);
         point.input.records_per_second = BACKLOG_RATE;
         point
+    }
+
+    /// Adds faults at the requests of a run with a backlog, which a timer can miss. One of two
+    /// consecutive commits is inside a batch, if the application commits there at all.
+    pub fn add_faults_in_batches(&mut self) {
+        for api in COMMIT_APIS {
+            let first = self.nth_among(api, self.application.process.instances);
+            for nth in first..=self.count(api).min(first + 1) {
+                let title = format!("kill the application at {} response {nth}", api.name());
+                self.add(title, [self.kill_program().response(self.request(api).nth(nth))]);
+            }
+        }
+        self.add_kill_during_outage();
+        if self.output.is_some() && self.client.acks != Some(0) {
+            let error = "INVALID_RECORD";
+            let step = return_error(self.request(Api::Produce), error);
+            self.add(format!("return {error} for Produce"), [step]);
+        }
     }
 
     pub fn add_stalled_backlogs(&mut self, has_rebalances: bool) {
@@ -323,6 +552,7 @@ impl<'a> Points<'a> {
             return;
         }
         self.add_backlog(&format!("process a backlog of {BACKLOG} records"), None);
+        self.last().kind = FaultKind::Backlog;
 
         if self.application.input.keys.is_none()
             && self
@@ -330,10 +560,10 @@ impl<'a> Points<'a> {
                 .input
                 .samples
                 .iter()
-                .any(|sample| sample.key.as_ref().is_none_or(|key| key.contains("{key}")))
+                .any(|sample| sample.key_template().contains("{key}") || sample.uses("{round}"))
         {
             self.add("repeat the input keys", []).input.keys = Some(KEYS);
-            self.all.last_mut().expect("the point was just added").repeats_keys = true;
+            self.last().repeats_keys = true;
         }
 
         if self.application.results.is_exactly_once && !self.application.input.is_transactional {
@@ -367,16 +597,17 @@ impl<'a> Points<'a> {
     /// offsets, the application may happen to rewrite the lost records. Without acks=all, the fault
     /// is therefore injected at several requests, which go to different brokers.
     pub fn add_lost_leader(&mut self) {
-        let (Some(acks), Some(topic)) = (self.client.acks, self.output) else { return };
-        let first =
-            third_of_share(self.client.output_requests[topic], self.application.process.instances);
+        let (Some(acks), Some(_)) = (self.client.acks, &self.output) else { return };
+        let first = self.nth_among(Api::Produce, self.application.process.instances);
         let tries = if acks == ACKS_ALL { 1 } else { 6 };
         for nth in first..first + tries {
             let produce = self.request(Api::Produce).nth(nth);
-            let alone =
-                partition(trigger_broker(), Selector::Brokers).request(produce).lasting(secs(5));
-            let killed =
-                kill(trigger_broker()).at(time_of(FIRST) + secs(3)).lasting(BROKER_DOWNTIME);
+            let alone = partition(self.trigger_broker(), Selector::Brokers)
+                .request(produce)
+                .lasting(secs(5));
+            let killed = kill(self.trigger_broker())
+                .at(time_of(&self.step_id(0)) + secs(3))
+                .lasting(BROKER_DOWNTIME);
             let title = format!(
                 "partition the leader from its followers at Produce request {nth}, then kill it"
             );
@@ -407,6 +638,25 @@ impl<'a> Points<'a> {
         }
     }
 
+    /// Moves partitions to an instance, away from it and back, which reveals stale state. The input
+    /// is slow, so that it lasts through all three rebalances.
+    pub fn add_returning_partitions(&mut self) {
+        if self.application.input.topic.is_none() || self.application.process.has_real_clock {
+            return;
+        }
+        let downtime = self.beyond_session() + STALL;
+        let period = downtime + STALL + STALL;
+        let restart = stop(self.first_node()).lasting(downtime);
+        let first = restart.clone().request(request(Api::Fetch).from(&self.first_instance()));
+        let second = restart.at(time_of(&self.step_id(0)) + period);
+        let instances = self.application.process.instances.max(2);
+        let title = format!("one of {instances} instances is stopped twice during slow input");
+        let point = self.add(title, [first.after(secs(3)), second]);
+        point.process.instances = instances;
+        point.input.records_per_second = 1;
+        point.input.records = point.input.records.max(Some(2 * period.as_millis() / 1_000));
+    }
+
     /// Adds every request fault for one API, if the application uses it.
     pub fn add_request_faults(&mut self, api: Api) {
         if self.count(api) == 0 {
@@ -426,7 +676,7 @@ impl<'a> Points<'a> {
                         self.add(title, [return_error(request.clone(), &error::name(code))]);
                     // Exiting after a non-retriable error is legitimate, so restart the
                     // application.
-                    if code == error::TOPIC_AUTHORIZATION_FAILED {
+                    if errors::NOT_RETRIABLE.contains(&code) {
                         allow_restart(point);
                     }
                 }
@@ -444,7 +694,7 @@ impl<'a> Points<'a> {
         self.add(format!("drop the {name} request"), [drop_request(request.clone())]);
         self.add(
             format!("kill the broker that receives the {name} request"),
-            [kill(trigger_broker()).request(request).lasting(BROKER_DOWNTIME)],
+            [kill(self.trigger_broker()).request(request).lasting(BROKER_DOWNTIME)],
         );
     }
 
@@ -455,8 +705,11 @@ impl<'a> Points<'a> {
             ("restart the application (SIGTERM)", stop(self.first_node()).lasting(secs(2))),
             ("pause the application", pause(self.first_node()).lasting(downtime)),
             ("isolate the application", isolate(self.first_node()).lasting(downtime)),
-            ("restart a broker (controlled shutdown)", stop(trigger_broker()).lasting(secs(15))),
-            ("pause a broker", pause(trigger_broker()).lasting(BROKER_DOWNTIME)),
+            (
+                "restart a broker (controlled shutdown)",
+                stop(self.trigger_broker()).lasting(secs(15)),
+            ),
+            ("pause a broker", pause(self.trigger_broker()).lasting(BROKER_DOWNTIME)),
             ("kill the controller", kill(Selector::role(Role::Controller)).lasting(secs(10))),
             ("kill all brokers", kill(Selector::Brokers).lasting(BROKER_DOWNTIME)),
         ];

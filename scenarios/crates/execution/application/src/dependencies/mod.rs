@@ -15,15 +15,19 @@ use scenario::application_io::{CallAction, Dependency, DependencyServer, Protoco
 
 use self::postgres::{PostgresCall, PostgresSession};
 use crate::call::{CallKind, CallSummary};
+use crate::call_log::HANG_TIME;
 use crate::http::{self, HttpRequest, HttpResponse};
 use crate::ids;
-use crate::journal::HANG_TIME;
+use crate::postgres_startup::{ENCRYPTION_DECLINED, check_statements};
+use crate::results::ResultItem;
 use crate::setup::RunSetup;
 use crate::upstream::Upstream;
 
 const CALL_TIME: Duration = Duration::from_millis(1);
 /// Limits the cost of an application that retries without a back-off.
 const FAILURE_TIME: Duration = Duration::from_millis(100);
+/// The same, if each retry reaches a real server. This is the default `deadlock_timeout`.
+const REPEATED_FAILURE_TIME: Duration = Duration::from_secs(1);
 /// The interval at which late responses and notifications are read.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The real time to wait for a response: normally, and if there may be none for now.
@@ -67,6 +71,11 @@ impl Call {
 enum State {
     Idle,
     Calling(Box<Call>),
+    /// A fault holds back the call or its response, until `next_at` at the latest.
+    Held {
+        call: Box<Call>,
+        since: Instant,
+    },
     /// The response is delivered at `next_at`.
     Responding {
         closes: bool,
@@ -128,21 +137,29 @@ impl DependencyConnection {
     }
 
     pub fn wake_at(&self) -> Option<Instant> {
-        let is_busy = matches!(self.state, State::Calling(_) | State::Responding { .. });
+        let is_busy = !matches!(self.state, State::Idle | State::Stuck);
         if is_busy || self.patient_polls > 0 { Some(self.next_at) } else { None }
     }
 
     pub fn poll(&mut self, now: Instant) -> Reaction {
         let mut reaction = Reaction::default();
+        if let State::Held { call, since } = &self.state {
+            let end = call.fault.and_then(|action| self.end_of(action, now));
+            self.next_at = end.filter(|_| !self.is_cancelled(*since)).unwrap_or(now);
+        }
         if self.next_at <= now {
             self.next_at = now + POLL_INTERVAL;
-            let patience =
-                if self.patient_polls > 0 { POLL_PATIENCE } else { time::Duration::ZERO };
-            self.patient_polls = self.patient_polls.saturating_sub(1);
+            let mut patience = time::Duration::ZERO;
+            // A paused instance keeps its locks, so patience is saved for when it resumes.
+            if self.patient_polls > 0 && self.end_of(CallAction::Pause, now).is_none() {
+                self.patient_polls -= 1;
+                patience = POLL_PATIENCE;
+            }
             match std::mem::replace(&mut self.state, State::Idle) {
                 State::Calling(call) => {
                     reaction.kills_at = self.await_response(*call, patience, now);
                 }
+                State::Held { call, since } => self.release(*call, since, now),
                 State::Stuck => self.state = State::Stuck,
                 state @ (State::Idle | State::Responding { .. }) => {
                     self.receive(None, patience);
@@ -162,6 +179,46 @@ impl DependencyConnection {
         reaction
     }
 
+    fn end_of(&self, action: CallAction, now: Instant) -> Option<Instant> {
+        self.setup.journal.borrow().calls.end_of(action, now)
+    }
+
+    /// All sessions get the same cancellation key, so a CancelRequest applies to the whole process.
+    fn is_cancelled(&self, since: Instant) -> bool {
+        self.dependency.protocol == Protocol::Postgres
+            && self.setup.journal.borrow().calls.cancelled_at.get(&self.process) > Some(&since)
+    }
+
+    fn hold(&mut self, call: Call, now: Instant) {
+        self.next_at = call.fault.and_then(|action| self.end_of(action, now)).unwrap_or(now);
+        self.state = State::Held { call: Box::new(call), since: now };
+    }
+
+    fn release(&mut self, mut call: Call, since: Instant, now: Instant) {
+        if call.fault == Some(CallAction::RespondLate) {
+            return self.respond(self.closes_after(&call), now);
+        }
+        if self.is_cancelled(since) {
+            match self.postgres.error_query("57014", "canceling statement due to user request") {
+                Some(query) => call.bytes = query,
+                None => return self.fail(&call, now),
+            }
+        }
+        self.forward(call, now);
+    }
+
+    fn fail(&mut self, call: &Call, now: Instant) {
+        if let Some(request) = &call.http {
+            let status = call.fault.and_then(CallAction::status).unwrap_or(503);
+            let body = format!(r#"{{"error_code":{status},"message":"Injected fault"}}"#);
+            self.response = http::respond(request, status, &body);
+        } else if self.dependency.protocol == Protocol::Postgres {
+            self.response.extend(postgres::shutdown_error());
+        }
+        self.respond(call.http.as_ref().is_none_or(|request| request.closes), now);
+        self.next_at = now + FAILURE_TIME;
+    }
+
     fn next_call(&mut self, now: Instant) -> Option<Call> {
         match self.dependency.protocol {
             // In some protocols, the server speaks first.
@@ -175,12 +232,22 @@ impl DependencyConnection {
             }
             Protocol::Postgres => loop {
                 match self.postgres.next_call(&mut self.sent)? {
+                    PostgresCall::Request { bytes, .. } if postgres::is_cancel_request(&bytes) => {
+                        self.setup
+                            .journal
+                            .borrow_mut()
+                            .calls
+                            .cancelled_at
+                            .insert(self.process, now);
+                        self.respond(true, now);
+                        return None;
+                    }
                     PostgresCall::Request { summary, bytes } => {
                         return Some(Call::new(summary, bytes));
                     }
                     PostgresCall::OneWay(bytes) => self.upstream.as_mut()?.send(&bytes),
                     PostgresCall::Encryption => {
-                        self.response.push(postgres::ENCRYPTION_DECLINED);
+                        self.response.push(ENCRYPTION_DECLINED);
                         self.respond(false, now);
                         return None;
                     }
@@ -212,6 +279,7 @@ impl DependencyConnection {
 
     /// Returns the time at which a fault kills the application.
     fn start(&mut self, mut call: Call, now: Instant) -> Option<Instant> {
+        use CallAction::*;
         assert!(matches!(self.state, State::Idle), "a connection has one call at a time");
         let setup = self.setup.clone();
         let target = setup.name_of(&self.dependency);
@@ -223,27 +291,34 @@ impl DependencyConnection {
             call.fault = journal.add_call(self.process, &target, summary, &call.bytes, now);
         }
 
-        self.state = State::Stuck;
-        match call.fault {
-            Some(CallAction::KillBefore) => return Some(now),
-            Some(CallAction::Hang) => return Some(now + HANG_TIME),
-            Some(CallAction::Deadlock) if let Some(query) = self.postgres.deadlock_query() => {
-                call.bytes = query;
-            }
-            Some(CallAction::Fail | CallAction::Deadlock | CallAction::Outage) => {
-                if let Some(request) = &call.http {
-                    let body = r#"{"error_code":503,"message":"Service Unavailable"}"#;
-                    self.response = http::respond(request, 503, body);
-                } else if self.dependency.protocol == Protocol::Postgres {
-                    self.response.extend(postgres::shutdown_error());
+        let Some(action) = call.fault else { return self.forward(call, now) };
+        match action {
+            KillAfter | LoseResponse | RespondLate => return self.forward(call, now),
+            KillBefore | Hang => self.state = State::Stuck,
+            Block | Pause => self.hold(call, now),
+            Deadlock | RepeatDeadlock => {
+                match self.postgres.error_query("40P01", "deadlock detected") {
+                    Some(bytes) => _ = self.forward(Call { bytes, ..call }, now),
+                    None => self.fail(&call, now),
                 }
-                self.respond(call.http.is_none_or(|request| request.closes), now);
-                self.next_at = now + FAILURE_TIME;
-                return None;
             }
-            None | Some(CallAction::KillAfter | CallAction::LoseResponse) => {}
+            Fail | RepeatFail | Outage | ShortOutage | OutageThenKill | OutageThenStop
+            | Status400 | Status429 | Status500 | Repeat429 | Repeat500 => self.fail(&call, now),
         }
+        if matches!(action, RepeatFail | RepeatDeadlock) {
+            self.next_at = now + REPEATED_FAILURE_TIME;
+        }
+        match action {
+            KillBefore => Some(now),
+            Hang | OutageThenKill => Some(now + HANG_TIME),
+            _ => None,
+        }
+    }
 
+    /// Lets a call take effect. Returns the time at which a fault kills the application.
+    fn forward(&mut self, mut call: Call, now: Instant) -> Option<Instant> {
+        let setup = self.setup.clone();
+        self.state = State::Stuck;
         let address = match &self.dependency.server {
             DependencyServer::Real(address) => address,
             DependencyServer::Stub(body) => {
@@ -262,7 +337,15 @@ impl DependencyConnection {
             }
         };
 
+        let database = setup.resources().database.as_ref().filter(|own| own.is_on(address));
+        if database.is_some() {
+            check_statements(&call.bytes).map_err(|why| setup.give_up(why)).ok()?;
+        }
         if self.upstream.is_none() {
+            if let Some(database) = database {
+                call.bytes =
+                    database.redirect(&call.bytes).map_err(|why| setup.give_up(why)).ok()?;
+            }
             match Upstream::connect(address) {
                 Ok(upstream) => self.upstream = Some(upstream),
                 Err(error) => {
@@ -275,6 +358,9 @@ impl DependencyConnection {
         self.patient_polls = PATIENT_POLLS;
         let patience = self.patience_for(&call);
         let started = time::Instant::now();
+        if let Some(database) = database {
+            database.await_response(self.upstream.as_ref()?, PATIENCE);
+        }
         let kills_at = self.await_response(call, patience, now);
         // Otherwise, a loop of long polls would hardly advance the simulated time.
         if started.elapsed() > LONG_POLL_MIN {
@@ -299,7 +385,9 @@ impl DependencyConnection {
     fn receive(&mut self, request: Option<&HttpRequest>, patience: time::Duration) -> bool {
         let Some(upstream) = &mut self.upstream else { return true };
         let mut is_complete = false;
-        while upstream.read(if is_complete { time::Duration::ZERO } else { patience }) {
+        while !self.setup.cancellation.is_cancelled()
+            && upstream.read(if is_complete { time::Duration::ZERO } else { patience })
+        {
             if self.dependency.protocol == Protocol::Postgres {
                 let open = &self.setup.open_transactions;
                 let others = open.get() - usize::from(self.postgres.is_in_transaction);
@@ -338,19 +426,32 @@ impl DependencyConnection {
         self.complete(call, now)
     }
 
+    /// Whether the connection ends with the complete response to the call.
+    fn closes_after(&self, call: &Call) -> bool {
+        let Some(request) = &call.http else { return false };
+        let response = HttpResponse::parse(&self.response, &request.method, true);
+        request.closes || response.is_none_or(|response| response.closes)
+    }
+
     fn complete(&mut self, call: Call, now: Instant) -> Option<Instant> {
-        let mut closes = false;
+        let mut closes = self.closes_after(&call);
         if let (Some(request), Some(CallSummary { name, .. })) = (&call.http, &call.summary) {
             // A new connection for each call is not affected by the server's idle timeout.
             self.upstream = None;
             let response = HttpResponse::parse(&self.response, &request.method, true);
-            closes = request.closes || response.as_ref().is_none_or(|response| response.closes);
             if self.dependency.protocol == Protocol::Http
                 && response.is_some_and(|response| response.is_success())
             {
                 let application = &self.setup.application;
-                self.setup.journal.borrow_mut().add_http_result(name, request, application, now);
+                let mut journal = self.setup.journal.borrow_mut();
+                let result =
+                    ResultItem::of_request(name, request, &self.setup.decoder(), journal.last_id);
+                journal.add_http_result(result, request, application, now);
             }
+        }
+        if call.fault == Some(CallAction::RespondLate) {
+            self.hold(call, now);
+            return None;
         }
         if call.fault == Some(CallAction::LoseResponse) {
             self.response.clear();

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use bytes::{Bytes, BytesMut};
 
 use crate::call::{CallKind, CallSummary};
+use crate::postgres_startup::ENCRYPTION_REQUESTS;
 
 /// The commands that store nothing themselves. `PING` stands for an empty query.
 const CONTROL_COMMANDS: [&str; 17] = [
@@ -28,9 +29,6 @@ const CONTROL_COMMANDS: [&str; 17] = [
     "UNLISTEN",
     "PING",
 ];
-/// The codes of SSLRequest and GSSENCRequest.
-const ENCRYPTION_REQUESTS: [[u8; 4]; 2] = [[4, 210, 22, 47], [4, 210, 22, 48]];
-pub const ENCRYPTION_DECLINED: u8 = b'N';
 /// A message's type and length.
 const HEADER_BYTES: usize = 5;
 /// What a server sends when it shuts down, before it closes the connection.
@@ -289,6 +287,11 @@ fn summarize(sql: &str) -> CallSummary {
     CallSummary { name, kind }
 }
 
+/// Whether the message has the length and the code of a CancelRequest.
+pub fn is_cancel_request(message: &[u8]) -> bool {
+    matches!(message, [0, 0, _, _, 4, 210, 22, 46, ..])
+}
+
 pub fn shutdown_error() -> Vec<u8> {
     encode_message(backend::ERROR, SHUTDOWN_FIELDS)
 }
@@ -355,12 +358,12 @@ impl PostgresSession {
 
     /// A query that replaces the current call, if that is possible. The server responds as if the
     /// call had failed, and aborts the transaction.
-    pub fn deadlock_query(&self) -> Option<Bytes> {
+    pub fn error_query(&self, code: &str, message: &str) -> Option<Bytes> {
         if !self.has_started || !matches!(self.end, ResponseEnd::Ready) {
             return None;
         }
-        let sql = b"DO $$BEGIN RAISE 'deadlock detected' USING ERRCODE = '40P01'; END$$\0";
-        Some(encode_message(frontend::QUERY, sql).into())
+        let sql = format!("DO $$BEGIN RAISE '{message}' USING ERRCODE = '{code}'; END$$\0");
+        Some(encode_message(frontend::QUERY, sql.as_bytes()).into())
     }
 
     /// Takes the server's complete messages, and returns whether they end the current response.

@@ -1,23 +1,41 @@
-//! Encodes JSON samples as Avro, Protobuf or JSON Schema records, and serves their schemas.
+//! Converts between JSON and Avro, Protobuf or JSON Schema records, and serves their schemas.
 
+#[cfg(feature = "schemas")]
 mod avro;
-mod proto_file;
+#[cfg(feature = "schemas")]
+mod avro_file;
+#[cfg(not(feature = "schemas"))]
+mod no_libraries;
+mod output;
+#[cfg(feature = "schemas")]
+mod proto_imports;
+#[cfg(feature = "schemas")]
 mod protobuf;
 mod registry;
-#[cfg(test)]
+#[cfg(all(test, feature = "schemas"))]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+#[cfg(not(feature = "schemas"))]
+use no_libraries::{Avro, Protobuf};
+pub use output::{OutputDecoder, load_output_schemas};
 pub use registry::Registry;
+#[cfg(feature = "schemas")]
+use {avro::Avro, protobuf::Protobuf};
 
-/// The nesting limit for Avro values, Protobuf declarations and imports.
+/// The nesting limit for values and imports.
+#[cfg(feature = "schemas")]
 const MAX_DEPTH: usize = 100;
 
 type Result<T, E = SchemaError> = std::result::Result<T, E>;
+
+/// The text of the schemas that a registered schema refers to, directly or not, by name.
+type References<'a> = BTreeMap<&'a str, &'a str>;
 
 /// A parsed schema file, including its imports.
 #[derive(Clone, Debug)]
@@ -29,9 +47,30 @@ pub struct Schema {
 
 #[derive(Clone, Debug)]
 enum Format {
-    Avro { names: avro::Names, root: avro::Type },
-    Protobuf { files: proto_file::FileSet, message: String },
+    Avro(Avro),
+    Protobuf(Protobuf),
     Json,
+}
+
+impl Format {
+    /// If `is_framed`, `payload` is what follows the schema id.
+    fn decode(&self, payload: &[u8], is_framed: bool) -> Option<Value> {
+        match self {
+            Format::Avro(avro) => avro.decode(payload),
+            Format::Protobuf(protobuf) => protobuf.decode(payload, is_framed),
+            Format::Json => serde_json::from_slice(payload).ok(),
+        }
+    }
+}
+
+/// A Protobuf file as the registry serves it.
+#[derive(Clone, Debug)]
+struct ProtoFile {
+    name: String,
+    text: String,
+    /// The base64 `FileDescriptorProto` that clients request with `format=serialized`.
+    descriptor: String,
+    imports: Vec<String>,
 }
 
 impl Schema {
@@ -47,16 +86,8 @@ impl Schema {
     fn load_file(path: &Path, message: Option<&str>) -> Result<Schema> {
         let text = read(path)?;
         let format = match path.extension().and_then(|extension| extension.to_str()) {
-            Some("avsc") => {
-                let mut names = avro::Names::new();
-                let root =
-                    avro::parse(&parse_json(text.as_bytes(), "schema")?, "", "schema", &mut names)?;
-                Format::Avro { names, root }
-            }
-            Some("proto") => {
-                let files = proto_file::FileSet::load(path, &text)?;
-                Format::Protobuf { message: files.select(message)?, files }
-            }
+            Some("avsc") => Avro::load(path, &text).map(Format::Avro)?,
+            Some("proto") => Protobuf::load(path, &text, message).map(Format::Protobuf)?,
             Some("json") => parse_json(text.as_bytes(), "schema").map(|_| Format::Json)?,
             _ => return Err(error("unknown schema format", "use .avsc, .proto or .json")),
         };
@@ -72,20 +103,26 @@ impl Schema {
             out.extend(id.to_be_bytes());
         }
         let result = parse_json(json, "sample").and_then(|value| match &self.format {
-            Format::Avro { names, root } => avro::encode(&mut out, names, root, &value),
-            Format::Protobuf { files, message } => {
-                if schema_id.is_some() {
-                    protobuf::put_indexes(&mut out, &files.messages[message].indexes);
-                }
-                protobuf::encode(&mut out, files, &files.messages[message], &value, "$")
-            }
-            Format::Json => {
-                out.extend(json);
-                Ok(())
-            }
+            Format::Avro(avro) => avro.encode(&value),
+            Format::Protobuf(protobuf) => protobuf.encode(&value, schema_id.is_some()),
+            Format::Json => Ok(json.into()),
         });
-        result.map(|()| out).map_err(|error| error.in_file(&self.path))
+        out.extend(result.map_err(|error| error.in_file(&self.path))?);
+        Ok(out)
     }
+
+    /// Decodes a value with or without Confluent's framing, ignoring the schema id. Returns `None`
+    /// unless exactly one of these two readings accounts for every byte and field.
+    pub fn decode(&self, bytes: &[u8]) -> Option<Value> {
+        let framed = split_frame(bytes).and_then(|(_, payload)| self.format.decode(payload, true));
+        framed.xor(self.format.decode(bytes, false))
+    }
+}
+
+/// Splits a value in Confluent's wire format into its schema id and the rest.
+fn split_frame(bytes: &[u8]) -> Option<(u32, &[u8])> {
+    let (id, payload) = bytes.strip_prefix(&[0])?.split_first_chunk()?;
+    Some((u32::from_be_bytes(*id), payload))
 }
 
 /// An invalid schema or sample. Displays the file, the line or field path, and a hint.
@@ -119,15 +156,12 @@ fn error(message: impl Into<String>, hint: impl Into<String>) -> SchemaError {
     SchemaError { file: None, message: message.into(), hint: hint.into() }
 }
 
-fn mismatch(at: &str, value: &Value, expected: &str) -> SchemaError {
-    let message = format!("{at}: invalid value {:.60}", value.to_string());
-    error(message, format!("use a value of type {expected}"))
-}
-
+#[cfg(feature = "schemas")]
 fn missing(at: &str) -> SchemaError {
     error(format!("{at}: missing required field"), "add the field to the sample")
 }
 
+#[cfg(feature = "schemas")]
 fn one_of(message: String, choices: impl IntoIterator<Item = impl Display>) -> SchemaError {
     let choices: Vec<_> = choices.into_iter().map(|choice| choice.to_string()).collect();
     error(message, format!("use one of [{}]", choices.join(", ")))
@@ -143,32 +177,4 @@ fn read(path: &Path) -> Result<String> {
 fn parse_json(json: &[u8], what: &str) -> Result<Value> {
     serde_json::from_slice(json)
         .map_err(|cause| error(format!("invalid {what}: {cause}"), "fix the JSON syntax"))
-}
-
-/// Parses a JSON number, or a string that contains a number.
-fn number<T: std::str::FromStr>(value: &Value) -> Option<T> {
-    value
-        .as_str()
-        .map_or_else(|| value.as_number()?.to_string().parse().ok(), |text| text.parse().ok())
-}
-
-fn qualify(scope: &str, name: &str) -> String {
-    if scope.is_empty() { name.into() } else { format!("{scope}.{name}") }
-}
-
-/// Splits `a.b.C` into `a.b` and `C`.
-fn split_name(name: &str) -> (&str, &str) {
-    name.rsplit_once('.').unwrap_or(("", name))
-}
-
-fn put_varint(out: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-}
-
-fn put_zigzag(out: &mut Vec<u8>, value: i64) {
-    put_varint(out, ((value << 1) ^ (value >> 63)) as u64);
 }

@@ -1,11 +1,12 @@
 //! The part of Confluent Schema Registry's REST API that serializers and deserializers call.
 //! Compatibility is never enforced, and nothing can be deleted.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::{Format, Schema, protobuf};
+use super::{Avro, Format, ProtoFile, Protobuf, References, Schema, split_frame};
 
 /// Confluent's error code, which starts with the HTTP status, and its message.
 struct ApiError(u16, &'static str);
@@ -36,6 +37,8 @@ struct RegisteredSchema {
     references: Vec<Value>,
     /// Set only for Protobuf schemas that were loaded from a file.
     descriptor: Option<String>,
+    /// Parsed when the first value is decoded. Holds `None` if the schema cannot be parsed.
+    format: OnceCell<Option<Format>>,
 }
 
 impl RegisteredSchema {
@@ -45,6 +48,7 @@ impl RegisteredSchema {
             text: text.into(),
             references,
             descriptor: None,
+            format: OnceCell::new(),
         }
     }
 
@@ -74,11 +78,11 @@ impl Registry {
     /// references whose subject is the import path.
     pub fn register(&mut self, subject: &str, schema: &Schema) -> u32 {
         let entry = match &schema.format {
-            Format::Avro { .. } => RegisteredSchema::new("AVRO", &schema.text, Vec::new()),
+            Format::Avro(avro) => RegisteredSchema::new("AVRO", avro.text(), Vec::new()),
             Format::Json => RegisteredSchema::new("JSON", &schema.text, Vec::new()),
-            Format::Protobuf { files, .. } => {
-                let entry = |file, known: &BTreeMap<_, Value>| {
-                    let descriptor = Some(protobuf::descriptor(files, file));
+            Format::Protobuf(protobuf) => {
+                let entry = |file: &ProtoFile, known: &BTreeMap<_, Value>| {
+                    let descriptor = Some(file.descriptor.clone());
                     let references =
                         file.imports.iter().filter_map(|name| known.get(name).cloned());
                     RegisteredSchema {
@@ -87,11 +91,9 @@ impl Registry {
                     }
                 };
 
-                let (root, imports) = files.files.split_last().expect("a file set has a root file");
+                let (root, imports) = protobuf.files().split_last().expect("there is a root file");
                 let mut known = BTreeMap::new();
-                // Clients bundle the well-known types.
-                for file in imports.iter().filter(|file| !file.name.starts_with("google/protobuf/"))
-                {
+                for file in imports {
                     let name = &file.name;
                     let (_, version) = self.insert(name, entry(file, &known));
                     known.insert(name, json!({"name": name, "subject": name, "version": version}));
@@ -100,6 +102,56 @@ impl Registry {
             }
         };
         self.insert(subject, entry).0 as u32
+    }
+
+    /// Decodes a value in Confluent's wire format. Returns `None` unless its schema is registered
+    /// and accounts for every byte and field.
+    pub fn decode(&self, bytes: &[u8]) -> Option<Value> {
+        let (id, payload) = split_frame(bytes)?;
+        self.format(id)?.decode(payload, true)
+    }
+
+    /// The name of a value's Avro record or Protobuf message, which its fields do not show.
+    pub fn type_name(&self, bytes: &[u8]) -> Option<String> {
+        let (id, payload) = split_frame(bytes)?;
+        match self.format(id)? {
+            Format::Avro(avro) => avro.type_name(),
+            Format::Protobuf(protobuf) => protobuf.type_name(payload),
+            Format::Json => None,
+        }
+    }
+
+    fn format(&self, id: u32) -> Option<&Format> {
+        let entry = self.entries.get((id as usize).checked_sub(1)?)?;
+        entry.format.get_or_init(|| self.parse(entry)).as_ref()
+    }
+
+    fn parse(&self, entry: &RegisteredSchema) -> Option<Format> {
+        match entry.schema_type.as_str() {
+            "AVRO" => Avro::parse(&entry.text, &self.references(entry)?).map(Format::Avro),
+            "JSON" => Some(Format::Json),
+            _ => Protobuf::parse(&entry.text, &self.references(entry)?).map(Format::Protobuf),
+        }
+    }
+
+    /// Returns `None` if a reference is unknown, or if one name refers to different schemas.
+    fn references<'a>(&'a self, entry: &'a RegisteredSchema) -> Option<References<'a>> {
+        let mut found = References::new();
+        let mut pending = Vec::from_iter(&entry.references);
+        while let Some(reference) = pending.pop() {
+            let ids = self.subjects.get(reference["subject"].as_str()?)?;
+            let id = match reference["version"].as_i64()? {
+                -1 => ids.last()?,
+                version => ids.get(usize::try_from(version).ok()?.checked_sub(1)?)?,
+            };
+            let target = &self.entries[id - 1];
+            match found.insert(reference["name"].as_str()?, &target.text) {
+                None => pending.extend(&target.references),
+                Some(text) if text != target.text => return None,
+                Some(_) => {}
+            }
+        }
+        Some(found)
     }
 
     /// Whether a request path identifies a registry client. Excludes paths that other APIs

@@ -44,7 +44,7 @@ use zookeeper::client::ConnectString;
 use zookeeper::config::QuorumPeerConfig;
 use zookeeper::workload::{WorkloadClient, WorkloadConfig, WorkloadKind};
 
-use crate::application::RunSetup;
+use crate::application::{Cancellation, RunSetup};
 use crate::deploy::external::Program;
 pub use admin_tools::AdminTools;
 use client_configs::ClientConfigs;
@@ -112,14 +112,22 @@ pub struct Deployment {
 #[derive(Default)]
 pub(crate) struct ApplicationNodes {
     pub instances: Vec<NodeId>,
-    /// The producer of the application's input.
-    pub feeder: Option<NodeId>,
+    /// The producers of the application's input, in the order of `InputOptions::topics`.
+    #[cfg(feature = "application")]
+    pub feeders: Vec<NodeId>,
+    /// The producers that must finish before the instances start.
+    pub preloaders: Vec<NodeId>,
     /// The state that the application's processes share.
     pub site: Option<Rc<RunSetup>>,
 }
 
 /// Deploys a cluster and the clients of the plan. Each client gets its own host.
-pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deployment {
+pub fn deploy(
+    plan: &Plan,
+    cluster: &Cluster,
+    processes: Processes,
+    cancellation: &Cancellation,
+) -> Deployment {
     let mut world = World::new(plan.seed);
     world.set_hardware(Hardware {
         link_speed: cluster.hardware.link_speed,
@@ -209,9 +217,11 @@ pub fn deploy(plan: &Plan, cluster: &Cluster, processes: Processes) -> Deploymen
     }
     #[cfg(not(feature = "application"))]
     assert!(plan.application.is_none(), "this build lacks the feature `application`");
+    #[cfg(not(feature = "application"))]
+    let _ = cancellation;
     #[cfg(feature = "application")]
     if let Some(application) = &plan.application {
-        deployment.add_application(application);
+        deployment.add_application(application, cancellation);
     }
     deployment.add_admins(plan);
 

@@ -49,6 +49,8 @@ pub(crate) struct Evaluator {
     is_cut_short: bool,
     has_ended_on_recovery: bool,
     pub memory_exceeded: Option<MemoryExceeded>,
+    /// Whether the run was stopped for a reason that is unrelated to the cluster.
+    pub is_interrupted: bool,
     /// Set if clients started too late to experience part of the scenario.
     late_start: Option<InconclusiveReason>,
     pub expectations: ExpectationTracker,
@@ -89,6 +91,7 @@ impl Evaluator {
             is_cut_short: false,
             has_ended_on_recovery: false,
             memory_exceeded: None,
+            is_interrupted: false,
             late_start: None,
             expectations: ExpectationTracker::new(plan),
             recovery: RecoveryTracker::new(plan),
@@ -189,6 +192,12 @@ impl Evaluator {
     #[cold]
     pub fn abort_for_memory(&mut self, exceeded: MemoryExceeded) {
         self.memory_exceeded = Some(exceeded);
+        self.interrupt();
+    }
+
+    #[cold]
+    pub fn interrupt(&mut self) {
+        self.is_interrupted = true;
         self.is_cut_short = true;
     }
 

@@ -6,6 +6,8 @@
 //!                             └──────── a late step ────────┘ for each partition
 //! ```
 //!
+//! With `preload`, the phase Preloading comes first.
+//!
 //! Afterwards, fault-free runs with the same inputs determine which results were due.
 
 use std::collections::BTreeMap;
@@ -13,7 +15,10 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 
 use application::verdict::{self, RunEnd};
-use application::{BaselineInput, Expected, FIRST_INPUT_ID, Observation, ProcessCache, RunSetup};
+use application::{
+    BaselineInput, Cancellation, Expected, FIRST_INPUT_ID, Observation, ProcessCache, RequestStorm,
+    RunSetup, Signal,
+};
 use cluster::Cluster;
 use history::WorldQuery;
 use invariants::InvariantFailure;
@@ -40,6 +45,8 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the input is held back while the application fetches from only some of the partitions.
 const ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time that a consumer gets between requesting its committed offsets and its first fetch.
+const POSITION_TIME: Duration = Duration::from_secs(1);
 /// On the real clock, how long to wait for further results once the last input has one.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(15);
 /// The default `metadata.max.age.ms`, which bounds how long a client takes to discover a new
@@ -102,13 +109,21 @@ pub struct ApplicationOptions {
     pub needs_all_topics: bool,
     /// Set in a baseline run, which receives exactly these inputs.
     pub inputs: Option<Arc<[u64]>>,
+    /// Ends the run as inconclusive, including its scripts and baseline runs.
+    pub cancellation: Cancellation,
+}
+
+pub(crate) struct BaselineRun {
+    observation: Result<Observation, String>,
+    storm: Option<RequestStorm>,
 }
 
 /// Executes a baseline run.
-type BaselineRunner = dyn Fn(&Plan, &Cluster, ApplicationOptions) -> Result<Observation, String>;
+type BaselineRunner = dyn Fn(&Plan, &Cluster, ApplicationOptions) -> BaselineRun;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum AppPhase {
+    Preloading,
     Starting,
     Working,
     CatchingUp,
@@ -132,16 +147,17 @@ pub(crate) struct ApplicationRun {
     phase: AppPhase,
     /// When the current phase started.
     since: Instant,
-    /// The ids that the input producer's current process sends, and how many it has sent.
+    /// The ids that the input producers' current processes send, and how many they have sent.
     sequence: Arc<[u64]>,
     offered: usize,
-    in_transaction: Vec<u64>,
+    /// The ids in the open transaction of each input producer.
+    in_transaction: BTreeMap<NodeId, Vec<u64>>,
     committed: Vec<u64>,
     /// When the results were last compared with a cached baseline, and the activity until then.
     compared_at: Instant,
     compared_activity: usize,
-    /// The number of input partitions when the input producer started.
-    initial_partitions: usize,
+    /// The partition count of each input topic when the input started.
+    initial_partitions: Vec<usize>,
     has_stalled: bool,
     blocker: Option<String>,
     /// The reason why the application cannot be evaluated, if any.
@@ -156,20 +172,21 @@ impl ApplicationRun {
         options: ApplicationOptions,
     ) -> Self {
         site.process_cache.replace(if options.is_exact { None } else { options.processes.clone() });
+        let has_preload = !site.application.input.preload.is_empty();
         Self {
             site,
             plan: plan.clone(),
             cluster: cluster.clone(),
             options,
-            phase: AppPhase::Starting,
+            phase: if has_preload { AppPhase::Preloading } else { AppPhase::Starting },
             since: Instant::ZERO,
             sequence: Arc::default(),
             offered: 0,
-            in_transaction: Vec::new(),
+            in_transaction: BTreeMap::new(),
             committed: Vec::new(),
             compared_at: Instant::ZERO,
             compared_activity: 0,
-            initial_partitions: 0,
+            initial_partitions: Vec::new(),
             has_stalled: false,
             blocker: None,
             problem: None,
@@ -184,22 +201,48 @@ impl ApplicationRun {
         self.phase == AppPhase::Done
     }
 
-    pub fn on_feeder_event(&mut self, event: &KafkaClientEvent) {
+    /// Whether the run must end at once, because of a request storm or a cancellation.
+    pub fn must_stop(&self) -> bool {
+        let phase = match self.phase {
+            AppPhase::Preloading | AppPhase::Starting => "startup",
+            AppPhase::Working => "the workload",
+            AppPhase::CatchingUp => "the wait for the last results",
+            AppPhase::Stopping | AppPhase::Done => "shutdown",
+        };
+        self.site.storm.get().is_some() || self.site.check_cancelled(phase).is_err()
+    }
+
+    pub fn on_client_event(
+        &mut self,
+        node: NodeId,
+        event: &KafkaClientEvent,
+        deployment: &Deployment,
+    ) {
+        if let KafkaClientEvent::DeliveryFailed { partition, .. } = event
+            && deployment.application.preloaders.contains(&node)
+        {
+            self.problem = Some(format!("was not started: {partition} could not be preloaded"));
+        }
+        if !deployment.application.feeders.contains(&node) {
+            return;
+        }
         match event {
             KafkaClientEvent::Offered { .. } => {
                 let id = self.sequence[self.offered];
                 self.offered += 1;
                 self.site.journal.borrow_mut().add_input(id);
                 if self.site.application.input.is_transactional {
-                    self.in_transaction.push(id);
+                    self.in_transaction.entry(node).or_default().push(id);
                 } else {
                     self.committed.push(id);
                 }
             }
             KafkaClientEvent::TransactionEnded { result: TransactionResult::Commit, .. } => {
-                self.committed.append(&mut self.in_transaction);
+                self.committed.extend(self.in_transaction.remove(&node).unwrap_or_default());
             }
-            KafkaClientEvent::TransactionEnded { .. } => self.in_transaction.clear(),
+            KafkaClientEvent::TransactionEnded { .. } => {
+                self.in_transaction.remove(&node);
+            }
             _ => {}
         }
     }
@@ -213,8 +256,9 @@ impl ApplicationRun {
     ) -> Vec<Fault> {
         let world = &deployment.world;
         let now = world.now();
+        let signals = self.site.journal.borrow_mut().poll_call_faults(now);
         let call_fault_end =
-            self.site.journal.borrow().calls.injected.as_ref().map(|fault| fault.until);
+            self.site.journal.borrow().calls.injected.iter().map(|fault| fault.until).max();
 
         // A call fault counts as a step that lasts until the fault ends.
         let timeline = &TimelineProgress {
@@ -224,10 +268,19 @@ impl ApplicationRun {
         };
 
         let next = self.next_phase(timeline, deployment);
-        let mut faults = match next {
-            Some(phase) => self.enter(phase, deployment),
-            None => Vec::new(),
-        };
+        let mut faults = Vec::new();
+        for (name, signal) in signals {
+            let node = deployment.nodes[&name];
+            faults.push(match signal {
+                Signal::Pause => Fault::Pause { node },
+                Signal::Resume => Fault::Resume { node },
+                Signal::Stop => Fault::Stop { node },
+                Signal::Restart => Fault::Restart { node },
+            });
+        }
+        if let Some(phase) = next {
+            faults.extend(self.enter(phase, deployment));
+        }
 
         if self.phase == AppPhase::CatchingUp && !timeline.has_pending_steps {
             // Restart stopped instances now, so that neither a step nor the crash backoff uses up
@@ -250,13 +303,22 @@ impl ApplicationRun {
         timeline: &TimelineProgress,
         deployment: &Deployment,
     ) -> Option<AppPhase> {
-        if self.site.journal.borrow().problem.is_some() {
+        if self.problem.is_some() || self.site.journal.borrow().problem.is_some() {
             return Some(AppPhase::Done);
         }
 
         let world = &deployment.world;
         let instances = &deployment.application.instances;
         match self.phase {
+            AppPhase::Preloading => {
+                if self.has_fed(&deployment.application.preloaders, deployment) {
+                    return Some(AppPhase::Starting);
+                }
+                if timeline.is_over {
+                    self.problem = Some("was not started: `preload` did not finish".to_owned());
+                    return Some(AppPhase::Done);
+                }
+            }
             AppPhase::Starting => return self.after_start(timeline, deployment),
             AppPhase::Working => {
                 let is_faulted = !timeline.is_over
@@ -292,23 +354,27 @@ impl ApplicationRun {
         let instances = deployment.application.instances.iter().copied();
         match phase {
             AppPhase::Working if previous == AppPhase::Starting => {
-                self.initial_partitions = self.input_partitions(deployment);
+                self.initial_partitions = self.partition_counts(deployment).into_values().collect();
                 let application = &self.site.application;
                 let rate = application.input.records_per_second;
                 let in_duration = (self.plan.duration.as_millis() * rate / 1_000).min(INPUTS_MAX);
                 let count = application.input.records.unwrap_or(in_duration);
+                let count = self.site.source().whole_rounds(count);
                 let ids = self.options.inputs.clone().unwrap_or_else(|| self.next_ids(count));
                 self.feed(ids, Duration::from_secs(1).divided_by(rate), deployment)
             }
-            AppPhase::Starting | AppPhase::Working => Vec::new(),
+            AppPhase::Starting => instances.map(|node| Fault::Boot { node }).collect(),
+            AppPhase::Preloading | AppPhase::Working => Vec::new(),
             AppPhase::CatchingUp if self.options.inputs.is_some() => Vec::new(),
             AppPhase::CatchingUp => {
                 self.in_transaction.clear();
-                let count = match deployment.application.feeder {
-                    Some(_) => self.input_partitions(deployment) as u64,
-                    None => FINAL_REQUESTS_MAX,
+                let ids = if deployment.application.feeders.is_empty() {
+                    self.next_ids(FINAL_REQUESTS_MAX)
+                } else {
+                    let partitions = self.partition_counts(deployment);
+                    self.site.source().final_ids(self.next_id(), &partitions).into()
                 };
-                self.feed(self.next_ids(count), FINAL_REQUEST_INTERVAL, deployment)
+                self.feed(ids, FINAL_REQUEST_INTERVAL, deployment)
             }
             AppPhase::Stopping => {
                 self.site.journal.borrow_mut().stopped_at = Some(self.since);
@@ -317,25 +383,33 @@ impl ApplicationRun {
                 instances.map(|node| Fault::Stop { node }).collect()
             }
             AppPhase::Done => instances
-                .chain(deployment.application.feeder)
+                .chain(deployment.application.feeders.iter().copied())
+                .chain(deployment.application.preloaders.iter().copied())
                 .map(|node| Fault::Kill { node })
                 .collect(),
         }
     }
 
+    fn next_id(&self) -> u64 {
+        FIRST_INPUT_ID.max(self.site.journal.borrow().last_id + 1)
+    }
+
     fn next_ids(&self, count: u64) -> Arc<[u64]> {
-        let first = FIRST_INPUT_ID.max(self.site.journal.borrow().last_id + 1);
+        let first = self.next_id();
         (first..first + count).collect()
     }
 
     /// Replaces the remaining input. `interval` is the time between HTTP requests.
     fn feed(&mut self, ids: Arc<[u64]>, interval: Duration, deployment: &Deployment) -> Vec<Fault> {
         let is_final = self.phase == AppPhase::CatchingUp;
+        let first_final_id = if is_final { ids.first().copied() } else { None };
+        self.site.journal.borrow_mut().first_final_id = first_final_id;
         if self.site.application.input.http.is_some() {
             let mut load = self.site.http_load.borrow_mut();
             load.queue = ids.iter().copied().collect();
             load.interval = interval;
-            load.first_final_id = if is_final { ids.first().copied() } else { None };
+            load.first_final_id = first_final_id;
+            load.samples = self.site.application.input.samples.len() as u64;
             return Vec::new();
         }
         self.sequence = ids.clone();
@@ -343,9 +417,41 @@ impl ApplicationRun {
         self.site.inputs(ids).map(|inputs| deployment.feed(inputs, !is_final)).unwrap_or_default()
     }
 
+    /// The number of partitions of each input topic.
+    fn partition_counts<'d>(&self, deployment: &'d Deployment) -> BTreeMap<&'d str, usize> {
+        let topics = self.site.application.input.topics();
+        let mut counts = BTreeMap::new();
+        for partition in &deployment.history.kafka.partitions {
+            let topic = &*partition.name.topic;
+            if topics.contains(topic) {
+                *counts.entry(topic).or_insert(0) += 1;
+            }
+        }
+        counts
+    }
+
     fn input_partitions(&self, deployment: &Deployment) -> usize {
-        let partitions = deployment.history.kafka.partitions.iter();
-        partitions.filter(|partition| self.site.application.is_input(&partition.name.topic)).count()
+        self.partition_counts(deployment).values().sum()
+    }
+
+    /// The input topic that the application began to read last, and when; `None` if it has not yet.
+    fn last_topic_read(&self) -> Option<(&str, Option<Instant>)> {
+        let journal = self.site.journal.borrow();
+        let topics = self.site.application.input.topics().into_iter().map(|topic| {
+            let fetches = journal.consumption.first_fetches.iter();
+            (topic, fetches.filter(|(name, _)| *name.topic == *topic).map(|(_, at)| *at).min())
+        });
+        topics.max_by_key(|(_, at)| at.unwrap_or(Instant::NEVER))
+    }
+
+    /// A fetch does not show its group, so it does not prove that each of several groups is ready.
+    fn are_groups_ready(&self, now: Instant) -> bool {
+        let journal = self.site.journal.borrow();
+        let positioned = &journal.consumption.groups;
+        let mut times = positioned.values().flat_map(BTreeMap::values);
+        journal.client.groups.len() <= 1
+            || journal.client.groups.iter().all(|group| positioned.contains_key(group))
+                && times.all(|at| now > *at + POSITION_TIME)
     }
 
     fn after_start(
@@ -358,10 +464,12 @@ impl ApplicationRun {
         let now = deployment.world.now();
         let http_input =
             application.input.http.as_ref().and_then(|text| text.parse::<HttpInput>().ok());
-        let is_ready = match journal.consumption.first_fetches.values().min() {
+        let last_topic = self.last_topic_read();
+        let is_ready = match last_topic.and_then(|(_, at)| at) {
             Some(first) => {
                 journal.consumption.first_fetches.len() >= self.input_partitions(deployment)
-                    || now > *first + ASSIGNMENT_TIMEOUT
+                    && self.are_groups_ready(now)
+                    || now > first + ASSIGNMENT_TIMEOUT
             }
             None if let Some(input) = &http_input => journal
                 .network
@@ -371,8 +479,8 @@ impl ApplicationRun {
             None => application.input.topic.is_none() && !journal.client.output_requests.is_empty(),
         };
 
-        let work = match &application.input.topic {
-            Some(topic) => format!("read from {topic}"),
+        let work = match last_topic {
+            Some((topic, _)) => format!("read from {topic}"),
             None if let Some(input) = &http_input => {
                 let ports = Vec::from_iter(journal.network.listening_since.keys());
                 format!("listened on port {} (its ports: {ports:?})", input.port)
@@ -424,8 +532,8 @@ impl ApplicationRun {
     fn has_worked(&self, timeline: &TimelineProgress, deployment: &Deployment) -> bool {
         let application = &self.site.application;
         let Some(records) = application.input.records else { return timeline.is_over };
-        let has_all_records = match deployment.application.feeder {
-            Some(feeder) => self.has_fed(feeder, deployment),
+        let has_all_records = match &application.input.topic {
+            Some(_) => self.has_fed(&deployment.application.feeders, deployment),
             None if application.input.http.is_some() => {
                 let load = self.site.http_load.borrow();
                 let active_at = load
@@ -444,9 +552,10 @@ impl ApplicationRun {
         timeline.is_over || has_all_records
     }
 
-    fn has_fed(&self, feeder: NodeId, deployment: &Deployment) -> bool {
-        let view = deployment.world.machine(feeder).map(Machine::view);
-        matches!(view, Some(NodeView::KafkaClient(view)) if view.is_finished)
+    fn has_fed(&self, producers: &[NodeId], deployment: &Deployment) -> bool {
+        let mut views =
+            producers.iter().map(|node| deployment.world.machine(*node).map(Machine::view));
+        views.all(|view| matches!(view, Some(NodeView::KafkaClient(view)) if view.is_finished))
             && self.in_transaction.is_empty()
     }
 
@@ -468,15 +577,16 @@ impl ApplicationRun {
             return has_recovered || self.has_stalled;
         }
 
-        if self.input_partitions(deployment) > self.initial_partitions {
+        let initial_partitions: usize = self.initial_partitions.iter().sum();
+        if self.input_partitions(deployment) > initial_partitions {
             // A client may see new partitions only at its next metadata refresh.
             timeout = timeout + METADATA_AGE_MAX;
         }
-        let has_all_input = match deployment.application.feeder {
-            Some(feeder) => self.has_fed(feeder, deployment),
+        let has_all_input = match &application.input.topic {
+            Some(_) => self.has_fed(&deployment.application.feeders, deployment),
             None => load.has_recovered() && load.in_flight == 0,
         };
-        let mut last_ids = self.sequence.iter().rev().take(self.initial_partitions);
+        let mut last_ids = self.sequence.iter().rev().take(initial_partitions);
         if application.process.has_real_clock
             && last_ids.all(|id| journal.is_completed(&id.to_string()))
         {
@@ -485,6 +595,10 @@ impl ApplicationRun {
 
         // Requests that keep failing are not progress, even if they have effects.
         let is_failing = load.first_final_id.is_some() && !load.has_recovered();
+        if is_failing {
+            // The final requests must have time to reach every sample.
+            timeout = timeout + FINAL_REQUEST_INTERVAL.saturating_mul(load.samples - 1);
+        }
         let progress_at =
             if is_failing { self.since } else { self.since.max(journal.last_progress_at) };
         if now > progress_at + timeout {
@@ -496,6 +610,7 @@ impl ApplicationRun {
         let activity = journal.results.acknowledged.len() + journal.calls.records.len();
         let wait = self.compared_at.max(progress_at).duration_since(progress_at);
         if self.options.is_exact
+            || !journal.calls.pending.is_empty()
             || application.results.is_exactly_once && journal.may_repeat_later()
             || !has_all_input
             || now < progress_at + wait + wait + SETTLE_TIME
@@ -570,7 +685,7 @@ impl ApplicationRun {
         if !self.is_done() || log.read_back.is_none() {
             return Some(format!("{name} was not evaluated because of an earlier failure"));
         }
-        if deployment.application.feeder.is_some() && self.offered == 0 {
+        if application.input.topic.is_some() && self.offered == 0 {
             return Some("the final input records could not be produced".to_owned());
         }
 
@@ -600,15 +715,20 @@ impl ApplicationRun {
     }
 
     /// Collects the results after the application's topics have been read back.
-    pub fn observe(&self, log: &RunLog, deployment: &Deployment) -> Result<Observation, String> {
+    fn observe(&self, log: &RunLog, deployment: &Deployment) -> Result<Observation, String> {
         match self.inconclusive_reason(log, deployment) {
             Some(reason) => Err(reason),
             None => Observation::read(&self.site, &log.application_logs),
         }
     }
 
+    pub fn finish_baseline(&self, log: &RunLog, deployment: &Deployment) -> BaselineRun {
+        let storm = self.site.storm.get().cloned();
+        BaselineRun { observation: self.observe(log, deployment), storm }
+    }
+
     fn is_faulted(&self, log: &RunLog) -> bool {
-        !log.steps.is_empty() || self.site.journal.borrow().calls.injected.is_some()
+        !log.steps.is_empty() || !self.site.journal.borrow().calls.injected.is_empty()
     }
 
     fn missing_topics(&self) -> Vec<String> {
@@ -629,13 +749,13 @@ impl ApplicationRun {
         let rate = if input.is_varied { (rate * 2).div_ceil(3) } else { rate };
 
         // Without a group, each instance may be responsible for its own partitions.
-        let has_group = self.site.journal.borrow().client.group.is_some();
+        let has_group = !self.site.journal.borrow().client.groups.is_empty();
         let mut application = original.clone();
         if has_group {
             application.process.instances = 1;
         }
         application.process.first_effect_takes = None;
-        application.process.call_fault = None;
+        application.process.call_faults.clear();
         application.input.records = Some(records);
         application.input.records_per_second = rate;
         application.input.is_transactional = false;
@@ -670,18 +790,25 @@ impl ApplicationRun {
             let options = ApplicationOptions {
                 processes: self.options.processes.clone(),
                 inputs: Some(input.ids.into()),
+                cancellation: self.options.cancellation.clone(),
                 ..ApplicationOptions::default()
             };
-            run_baseline(&plan, &self.cluster, options)
-                .map_err(|why| format!("in a fault-free baseline run, {why}"))
+            let BaselineRun { observation, storm } = run_baseline(&plan, &self.cluster, options);
+            site.check_cancelled("a fault-free baseline run")?;
+            if let Some(mut storm) = storm {
+                storm.is_in_baseline = true;
+                site.storm.get_or_init(|| storm);
+            }
+            observation.map_err(|why| format!("in a fault-free baseline run, {why}"))
         };
         let partitions = if site.application.input.topic.is_some() {
-            self.initial_partitions.max(1)
+            greatest_common_divisor(&self.initial_partitions)
         } else {
             HTTP_INPUT_PARTITIONS
         };
 
         let expected = Arc::new(Expected::learn(site, &key.inputs, partitions, &run)?);
+        site.check_cancelled("the evaluation of the baseline")?;
         self.options.baselines.insert(key, expected.clone());
         Ok(expected)
     }
@@ -715,9 +842,13 @@ impl ApplicationRun {
             blocker: self.blocker,
         };
         let mut output_verdict = verdict::evaluate(&self.site, &ending);
-        if let Some(fault) = &self.site.application.process.call_fault
-            && output_verdict.report.call_fault.is_none()
-        {
+        if let Some(why) = self.site.interruption.get() {
+            // A cancelled script may have caused any finding, so only the description is kept.
+            *inconclusive = vec![InconclusiveKind::Cancelled.with(why.clone())];
+            let ending = RunEnd { observation: Err(why), ..ending };
+            return Box::new(verdict::evaluate(&self.site, &ending).report);
+        }
+        for fault in &self.site.journal.borrow().calls.pending {
             output_verdict.inconclusive.push(format!("the call was never made: {fault}"));
         }
 
@@ -725,7 +856,7 @@ impl ApplicationRun {
         if let Some((invariant, _)) = output_verdict.violations.first()
             && invariant.name != verdict::RECOVERS.name
         {
-            let call_at = self.site.journal.borrow().calls.injected.as_ref().map(|fault| fault.at);
+            let call_at = self.site.journal.borrow().calls.injected.first().map(|fault| fault.at);
             let call_at = call_at.map(|at| report::time::duration(at.as_micros()));
             output_verdict.report.excerpt_from = call_at.or(log.steps.first().map(|step| step.at));
         }
@@ -742,7 +873,16 @@ impl ApplicationRun {
         let messages = output_verdict.inconclusive.into_iter();
         inconclusive
             .splice(0..0, messages.map(|message| InconclusiveKind::Application.with(message)));
+        let gaps = output_verdict.contract_gaps.into_iter();
+        inconclusive.extend(gaps.map(|message| InconclusiveKind::Contract.with(message)));
         output_verdict.report.client.missing_topics = missing_topics;
         Box::new(output_verdict.report)
     }
+}
+
+fn greatest_common_divisor(numbers: &[usize]) -> usize {
+    let mut candidates = 1..=numbers.first().copied().unwrap_or(1);
+    candidates
+        .rfind(|divisor| numbers.iter().all(|number| number.is_multiple_of(*divisor)))
+        .unwrap_or(1)
 }

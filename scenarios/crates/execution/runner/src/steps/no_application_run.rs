@@ -10,20 +10,24 @@ use machine::{Duration, Instant};
 use report::application::ApplicationReport;
 use report::run::InconclusiveReason;
 use scenario::plan::Plan;
-use world::Fault;
+use world::{Fault, NodeId};
 
-use crate::application::{Observation, RunSetup};
+use crate::application::{Cancellation, RunSetup};
 use crate::deploy::Deployment;
 use crate::observation::run_log::RunLog;
 use crate::steps::restart_manager::RestartManager;
 
 pub(crate) const POLL_INTERVAL: Duration = Duration::ZERO;
 
-/// Empty, because this build cannot run an application.
+/// Has no effect, because this build cannot run an application.
 #[derive(Clone, Default)]
-pub struct ApplicationOptions {}
+pub struct ApplicationOptions {
+    pub cancellation: Cancellation,
+}
 
-type BaselineRunner = dyn Fn(&Plan, &Cluster, ApplicationOptions) -> Result<Observation, String>;
+pub(crate) type BaselineRun = Infallible;
+
+type BaselineRunner = dyn Fn(&Plan, &Cluster, ApplicationOptions) -> BaselineRun;
 
 #[expect(dead_code, reason = "only the real `ApplicationRun` reads the fields")]
 pub(crate) struct TimelineProgress {
@@ -43,11 +47,15 @@ impl ApplicationRun {
         match self.0 {}
     }
 
+    pub fn must_stop(&self) -> bool {
+        match self.0 {}
+    }
+
     pub fn is_done(&self) -> bool {
         match self.0 {}
     }
 
-    pub fn on_feeder_event(&mut self, _: &KafkaClientEvent) {
+    pub fn on_client_event(&mut self, _: NodeId, _: &KafkaClientEvent, _: &Deployment) {
         match self.0 {}
     }
 
@@ -55,7 +63,7 @@ impl ApplicationRun {
         match self.0 {}
     }
 
-    pub fn observe(&self, _: &RunLog, _: &Deployment) -> Result<Observation, String> {
+    pub fn finish_baseline(&self, _: &RunLog, _: &Deployment) -> BaselineRun {
         match self.0 {}
     }
 

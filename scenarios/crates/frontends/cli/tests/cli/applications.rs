@@ -126,7 +126,9 @@ fn a_sample_that_does_not_match_its_schema_is_invalid_input() {
     let schema = "message Order { optional int64 order_id = 1; }";
     std::fs::write(directory.path().join("a.proto"), schema).expect("the file is writable");
     let rejected = run_in(directory.path(), &["test", &file, "--", "true"], &[]);
-    assert_has(&rejected.err, &["sample 1", "$.id: unknown field", "order_id"]);
+    let expected =
+        if cfg!(feature = "schemas") { ["sample 1", "'id'"] } else { ["a.proto", "--features"] };
+    assert_has(&rejected.err, &expected);
 }
 
 #[test]

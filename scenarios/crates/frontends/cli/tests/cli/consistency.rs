@@ -39,7 +39,7 @@ const SHARED_OPTIONS: [(&str, &str); 8] = [
 fn shared_options_have_the_same_syntax_in_every_command() {
     let help = |name: &String| {
         let operation = (name == "plan").then_some("restart");
-        let args: Vec<_> = [name.as_str()].into_iter().chain(operation).chain(["-h"]).collect();
+        let args: Vec<_> = [name.as_str()].into_iter().chain(operation).chain(["--help"]).collect();
         rehearsal(&args).out
     };
     let helps: Vec<_> = commands().into_iter().map(|name| (help(&name), name)).collect();

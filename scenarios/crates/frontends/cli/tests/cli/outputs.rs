@@ -59,10 +59,9 @@ const INPUTS: [(&str, &str); 7] = [
 ];
 
 /// Path arguments that commands only read. Every other path argument needs a row in [`ROWS`].
-const INPUT_ARGUMENTS: [&str; 14] = [
+const INPUT_ARGUMENTS: [&str; 13] = [
     "--allow-read",
     "--schema",
-    "--key-schema",
     "--alerts",
     "--before",
     "--cluster",

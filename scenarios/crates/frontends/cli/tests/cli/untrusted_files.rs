@@ -210,7 +210,7 @@ fn confirm_starts_unconfined_processes_only_on_request() {
 #[test]
 fn scripts_share_the_private_files_of_the_application() {
     let project = Project::with(&[("state", "real"), ("notes", "real")]);
-    let line = "test --input orders --restart never --reset 'rm $PWD/notes; echo private > state' \
+    let line = "test --input orders --reset 'rm $PWD/notes; echo private > state' \
         --results 'echo copy >> state' -- sh -c 'echo seen: $(ls; cat state); exit 1'";
     assert_has(&project.run(line, &[], 2), &["seen: state private copy"]);
     for name in ["state", "notes"] {

@@ -4,6 +4,7 @@ use cluster::RestartPolicy;
 
 use super::support::setters;
 use crate::application::{self, IdLocation};
+use crate::application_contract::Contract;
 use crate::application_io::{CallFault, Sample};
 use crate::time::TimeSpan;
 
@@ -53,6 +54,12 @@ fn strings(texts: impl IntoIterator<Item = impl Into<String>>) -> Vec<String> {
 }
 
 impl Application {
+    /// Adds a fault in a call to a dependency, or in a change to a file.
+    pub fn call_fault(mut self, fault: CallFault) -> Self {
+        self.0.process.call_faults.push(fault);
+        self
+    }
+
     setters! {
         /// The program and its arguments. The broker addresses are passed in
         /// `KAFKA_BOOTSTRAP_SERVERS`.
@@ -60,6 +67,9 @@ impl Application {
             => 0.process.command = strings(words);
         /// A shell command to execute before each run, for example to empty a database.
         reset(command: &str) => 0.process.reset = Some(command.to_owned());
+        /// A database of which each run gets a clone: `postgres://USER[:PASSWORD]@HOST:PORT/NAME`.
+        /// Its server must be one of the dependencies.
+        postgres_template(url: &str) => 0.process.postgres_template = Some(url.to_owned());
         /// An additional environment variable that is set to the broker addresses.
         bootstrap_variable(name: &str) => 0.process.bootstrap_variable = Some(name.to_owned());
         /// The number of instances that run concurrently.
@@ -86,6 +96,9 @@ impl Application {
         /// Templates for the input, used in rotation. `{id}` is replaced by the record's id.
         samples(samples: impl IntoIterator<Item = impl Into<Sample>>)
             => 0.input.samples = samples.into_iter().map(Into::into).collect();
+        /// Records that are in their topics before the application starts. Each needs a `topic`.
+        preload(records: impl IntoIterator<Item = Sample>)
+            => 0.input.preload = records.into_iter().collect();
         /// The number of distinct input keys. By default, no key repeats.
         keys(count: u64) => 0.input.keys = Some(count);
         /// An `.avsc`, `.proto` or `.json` schema file with which the JSON samples are encoded.
@@ -106,16 +119,11 @@ impl Application {
         /// The services that the application may reach, such as `postgres://db:5432`.
         dependencies(entries: impl IntoIterator<Item = impl Into<String>>)
             => 0.process.dependencies = strings(entries);
-        /// A fault in one call to a dependency, or in one change to a file.
-        call_fault(fault: CallFault) => 0.process.call_fault = Some(fault);
         /// Shell commands that print one result per line, such as the rows of a table.
         results(commands: impl IntoIterator<Item = impl Into<String>>)
             => 0.results.commands = strings(commands);
-        /// The outputs and fields that are not verified.
-        ignore(names: impl IntoIterator<Item = impl Into<String>>)
-            => 0.results.ignore = strings(names);
-        /// Whether an input without any result is a failure, even in a fault-free run.
-        one_result_per_input(is_set: bool) => 0.results.has_one_result_per_input = is_set;
+        /// What the results must be, where that differs from the strict default.
+        contract(contract: Contract) => 0.results.contract = Some(contract);
         /// The number of input records. The run ends when all records and all steps are complete.
         records(count: u64) => 0.input.records = Some(count);
         /// The number of input records per second.
@@ -130,16 +138,13 @@ impl Application {
         /// omitted.
         other_topics(names: impl IntoIterator<Item = impl Into<String>>)
             => 0.results.other_topics = Some(strings(names));
-        /// The part of a result that holds the id of its input record (`match`).
+        /// Without an input, the part of a record that holds its id (`match`).
         matching(location: IdLocation) => 0.results.id_location = Some(location);
         /// The processing guarantee to verify: at least once by default.
         guarantee(guarantee: Guarantee)
             => 0.results.is_exactly_once = guarantee == Guarantee::ExactlyOnce;
         /// Whether results must preserve the order of each input partition.
         in_order(is_set: bool) => 0.results.is_in_order = is_set;
-        /// Whether the application may commit offsets before the corresponding results are
-        /// acknowledged.
-        allow_at_risk(is_set: bool) => 0.results.allows_at_risk = is_set;
         /// For an application without an input topic: the minimum number of records that it must
         /// send before it exits.
         sends(count: u64) => 0.results.sends = Some(count);

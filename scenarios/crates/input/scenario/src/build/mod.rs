@@ -51,6 +51,7 @@ pub use steps::{Request, Step, kind, request};
 pub use verbs::*;
 
 pub use crate::application::IdLocation;
+pub use crate::application_contract::{Aggregate, Contract, OutputContract};
 pub use crate::application_io::{CallAction, CallFault, Sample};
 pub use crate::chaos::ChaosFault;
 pub use crate::client::Acks;

@@ -5,6 +5,7 @@ mod formatter;
 mod kafka_terms;
 mod mistakes;
 mod plans;
+mod postgres_template;
 mod round_trip;
 mod schema;
 mod schema_validator;

@@ -339,15 +339,28 @@ const APPLICATION_EDITS: &[Edit<Application>] = &[
     |program, n| program.records(n.into()).rate(n.into()).samples(["{id}"]),
     |program, n| program.keys(n.into()).tombstones(true).malformed(true).env(["A=b"]),
     |program, n| program.schema("a.avsc").key_schema("b.avsc").schema_id(n).unframed(true),
-    |program, _| program.results(["true"]).ignore(["key"]).one_result_per_input(true),
+    |program, _| program.results(["true"]).contract(Contract::default()),
+    |program, n| {
+        let output = OutputContract {
+            name: "a: b".into(),
+            is_ignored: true,
+            schema: Some("a.avsc".into()),
+            batch: Some("body".into()),
+            aggregate: Some(Aggregate::LastPerKey),
+            varying: vec!["key".into()],
+        };
+        program.contract(Contract {
+            check: Some("true".into()),
+            filtered_samples: vec![n as usize],
+            outputs: vec![output],
+        })
+    },
     |program, n| program.dependencies([format!("tcp://db:{n}")]),
     |program, _| program.http_input("POST :80/"),
+    |program, _| program.dependencies(["postgres://db"]).postgres_template("postgres://me@db/a"),
     |program, n| {
-        program.call_fault(CallFault {
-            call: "a: b".into(),
-            nth: n.into(),
-            action: CallAction::Hang,
-        })
+        let fault = |action| CallFault { call: "a: b".into(), nth: n.into(), action };
+        program.call_fault(fault(CallAction::Hang)).call_fault(fault(CallAction::Status429))
     },
     |program, _| {
         program.samples([Sample {
@@ -356,12 +369,21 @@ const APPLICATION_EDITS: &[Edit<Application>] = &[
             .."v".into()
         }])
     },
+    |program, n| {
+        let record = Sample {
+            topic: Some("orders".into()),
+            schema: Some("a.avsc".into()),
+            key_schema: Some("b.avsc".into()),
+            .."{key}".into()
+        };
+        program.keys(n.into()).samples([record.clone()]).preload([record])
+    },
     |program, n| program.sends(n.into()),
     |program, n| program.first_effect_takes(seconds(n)).recovers_within(seconds(n)),
     |program, n| program.reset("true").bootstrap_variable("B").session_timeout(seconds(n)),
     |program, _| program.output("orders").guarantee(Guarantee::ExactlyOnce),
     |program, _| program.matching(IdLocation::JsonField("/order/id".to_owned())).in_order(true),
-    |program, _| program.transactional_input(true).allow_at_risk(true).other_topics(["orders"]),
+    |program, _| program.transactional_input(true).other_topics(["orders"]),
 ];
 
 /// A valid base scenario. Each property test changes one part of it.
