@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use cluster::Version;
 use explore::chaos::ChaosSource;
 use scenario::VERBS;
 use scenario::chaos::ChaosFault;
@@ -10,7 +11,7 @@ use scenario::kafka_variant::KafkaVariant;
 use serde_json::Value;
 use tests::root;
 
-const SEEDS_MAX: u64 = 3_000;
+const SEEDS_MAX: u64 = 6_000;
 
 /// Collects every key that a schema allows, as dotted paths such as `produce.acks`.
 fn schema_keys(schema: &Value, path: &str, keys: &mut BTreeSet<String>) {
@@ -80,13 +81,17 @@ fn every_step_and_client_option_is_generated_or_documented() {
     let sources = [
         ChaosSource::KafkaVariant(KafkaVariant::KRAFT),
         ChaosSource::KafkaVariant(zookeeper),
+        ChaosSource::Apache(
+            KafkaVariant::KRAFT,
+            Version::exact(KafkaVariant::KRAFT.version.real_version),
+        ),
         with_all_faults(),
     ];
     let exceptions = documented_exceptions();
     let mut missing = language();
     for seed in 1..=SEEDS_MAX {
         let (scenario, _) =
-            sources[seed as usize % 3].generate(seed).expect("the scenario is valid");
+            sources[seed as usize % sources.len()].generate(seed).expect("the scenario is valid");
         let file: toml::Table = scenario.to_toml().parse().expect("the output is valid TOML");
         let mut keys = BTreeSet::new();
         for client in file.get("clients").and_then(toml::Value::as_array).into_iter().flatten() {

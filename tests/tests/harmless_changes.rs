@@ -47,6 +47,7 @@ fn add_fault(plan: &mut Plan, kind: &ActionKind, undo: Option<&ActionKind>, numb
     let has_peers = matches!(kind, ActionKind::Latency { .. } | ActionKind::PacketLoss { .. });
     let action = |kind: &ActionKind| Action {
         change: None,
+        directory: None,
         kind: kind.clone(),
         targets: Selector::Nodes(vec![nodes[number % nodes.len()].clone()]),
         peers: has_peers.then(|| Selector::Nodes(nodes.clone())),

@@ -105,6 +105,14 @@ fn failing_requests_are_an_outage_for_a_client_that_is_starting_or_idle() {
     }
 }
 
+/// A step whose request never occurs would make the run inconclusive.
+#[test]
+fn requests_between_controllers_can_be_faulted() {
+    let source = include_str!("../apache/features/server-request-faults.toml");
+    let run = run_source(source, "controllers", 1);
+    assert_eq!(run.verdict, Verdict::Pass, "{}", problems(&run));
+}
+
 #[test]
 fn requests_between_servers_can_be_faulted() {
     for (cluster, apis) in [

@@ -1,6 +1,7 @@
 //! A generated scenario runs from memory. It must survive a round trip through its saved file, or
 //! the replay command for a failure would run a different scenario.
 
+use cluster::Version;
 use explore::chaos::ChaosSource;
 use import::{Source, import_sources};
 use scenario::Scenario;
@@ -31,6 +32,17 @@ fn random_scenarios_round_trip() {
 fn focused_scenarios_round_trip() {
     for source in KafkaVariant::all().map(ChaosSource::Portfolio) {
         for seed in seeds_or(1..=112) {
+            assert_round_trips(&source.generate(seed).expect("no cluster files are needed").0);
+        }
+    }
+}
+
+#[test]
+#[ignore = "full suite"]
+fn scenarios_for_the_apache_engine_round_trip() {
+    for variant in KafkaVariant::all() {
+        let source = ChaosSource::Apache(variant, Version::exact(variant.version.real_version));
+        for seed in seeds_or(1..=70) {
             assert_round_trips(&source.generate(seed).expect("no cluster files are needed").0);
         }
     }

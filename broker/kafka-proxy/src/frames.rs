@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use kafka_wire::api_versions::ApiVersionRanges;
 use kafka_wire::id::Uuid;
+use kafka_wire::quorum::QuorumApi;
 use kafka_wire::{Api, DecodedRequest, Request, Response};
 use machine::SortedMap;
 
@@ -13,6 +14,20 @@ pub fn decode_request(frame: &Bytes) -> Option<DecodedRequest> {
     let api = Api::of(i16::from_be_bytes(*frame.first_chunk()?))?;
     let ranges = [(api, (0, api.highest_version()))].into_iter().collect();
     kafka_wire::decode_request(frame.clone(), &ApiVersionRanges { ranges }).ok()
+}
+
+/// The APIs between KRaft replicas that [`decode_request`] does not decode, with their names.
+pub const QUORUM_APIS: [(QuorumApi, &str); 4] = [
+    (QuorumApi::Vote, "Vote"),
+    (QuorumApi::BeginQuorumEpoch, "BeginQuorumEpoch"),
+    (QuorumApi::EndQuorumEpoch, "EndQuorumEpoch"),
+    (QuorumApi::FetchSnapshot, "FetchSnapshot"),
+];
+
+/// The name of a request frame's API, if it is one of [`QUORUM_APIS`].
+pub(crate) fn quorum_api_name(frame: &[u8]) -> Option<&'static str> {
+    let key = i16::from_be_bytes(*frame.first_chunk()?);
+    QUORUM_APIS.into_iter().find(|(api, _)| *api as i16 == key).map(|(_, name)| name)
 }
 
 /// The correlation id of a request frame, which follows the API key and the version.

@@ -48,6 +48,8 @@ struct Connection {
 }
 
 struct Exchange {
+    /// `None` if no rule can match the request.
+    api: Option<&'static str>,
     fault: Option<RequestFault>,
     /// The input to deliver to the client, and when; `None` until the broker responds.
     outcome: Option<(Instant, Input)>,
@@ -138,42 +140,39 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
         while !connection.is_broken
             && let Ok(Some(frame)) = connection.decoder.next_request()
         {
-            let Some(mut request) = frames::decode_request(&frame) else {
-                cx.send(conn, frames::with_length_prefix(&frame));
-                connection.decoder.expect_response(None, None);
-                connection.exchanges.push_back(Exchange { fault: None, outcome: None });
-                continue;
-            };
-            if let Request::Fetch(fetch) = &mut request.body {
+            let mut request = frames::decode_request(&frame);
+            if let Some(DecodedRequest { body: Request::Fetch(fetch), .. }) = &mut request {
                 connection.fetch_session.add_implied_partitions(fetch);
             }
+            let body = request.as_ref().map(|request| &request.body);
+            let api =
+                body.map(|body| body.api().name()).or_else(|| frames::quorum_api_name(&frame));
             let now = cx.now();
-            let matches =
-                rules.borrow_mut().count(Moment::Request, name, &request.body, topics, now);
+            let matches = rules.borrow_mut().count(Moment::Request, name, api, body, topics, now);
             for step in matches.fired_steps {
                 cx.emit(RuleFired { step, address: connection.address.clone() });
             }
             let fault = matches.fault;
             connection.is_broken = fault == Some(RequestFault::DropRequest);
-            let injected = match fault {
-                Some(RequestFault::DropRequest) => Some(reset(conn)),
-                Some(RequestFault::ReturnError(code)) => {
+            let injected = match (fault, &request) {
+                (Some(RequestFault::DropRequest), _) => Some(reset(conn)),
+                (Some(RequestFault::ReturnError(code)), Some(request)) => {
                     errors::error_response(&request.body, code).map(|response| Input::Received {
                         conn,
-                        bytes: frames::encode_response(&response, &request),
+                        bytes: frames::encode_response(&response, request),
                     })
                 }
                 _ => None,
             };
             if let Some(input) = injected {
                 let outcome = Some((now + ROUND_TRIP, input));
-                connection.exchanges.push_back(Exchange { fault, outcome });
+                connection.exchanges.push_back(Exchange { api, fault, outcome });
                 continue;
             }
             cx.send(conn, frames::with_length_prefix(&frame));
-            if frames::expects_response(&request.body) {
-                connection.decoder.expect_response(Some(request.correlation_id), Some(request));
-                connection.exchanges.push_back(Exchange { fault, outcome: None });
+            if body.is_none_or(frames::expects_response) {
+                connection.decoder.expect_response(frames::request_correlation_id(&frame), request);
+                connection.exchanges.push_back(Exchange { api, fault, outcome: None });
             }
         }
     }
@@ -191,19 +190,19 @@ impl<M: Machine<Event: From<RuleFired>>> Proxy<M> {
             };
             let request = request.expect("an exchange without an outcome is in flight");
             let mut due = cx.now();
-            if let Some(request) = &request {
-                if request.body.api() == Api::Metadata
-                    && let Some(metadata) = frames::decode_response(&frame, request)
-                {
-                    topics.learn(&metadata);
-                }
-                let matches =
-                    rules.borrow_mut().count(Moment::Response, name, &request.body, topics, due);
-                for step in matches.fired_steps {
-                    cx.emit(RuleFired { step, address: connection.address.clone() });
-                    // Delay the response so that the triggered step runs first.
-                    due += Duration::from_micros(1);
-                }
+            if let Some(request) = &request
+                && request.body.api() == Api::Metadata
+                && let Some(metadata) = frames::decode_response(&frame, request)
+            {
+                topics.learn(&metadata);
+            }
+            let body = request.as_ref().map(|request| &request.body);
+            let matches =
+                rules.borrow_mut().count(Moment::Response, name, exchange.api, body, topics, due);
+            for step in matches.fired_steps {
+                cx.emit(RuleFired { step, address: connection.address.clone() });
+                // Delay the response so that the triggered step runs first.
+                due += Duration::from_micros(1);
             }
             exchange.complete(conn, request.as_ref(), &frame, due);
         }

@@ -91,6 +91,14 @@ pub struct Rule {
     pub lasts: Duration,
 }
 
+impl Rule {
+    fn applies_to(&self, request: &Request, topics: &TopicNames) -> bool {
+        let topic = self.pattern.topic.as_deref();
+        topic.is_none_or(|topic| topics.of_request(request).contains(&topic))
+            && self.fault.is_none_or(|fault| fault.applies_to(request))
+    }
+}
+
 /// The event that a [`crate::Proxy`] emits when a rule fires.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RuleFired {
@@ -136,12 +144,13 @@ impl Rules {
     }
 
     /// Counts a request against the rules. At most one fault is injected per request; a second
-    /// matching rule waits for the next request.
+    /// matching rule waits for the next request. `request` is `None` if it was not decoded.
     pub(crate) fn count(
         &mut self,
         moment: Moment,
         client: &str,
-        request: &Request,
+        api: Option<&str>,
+        request: Option<&Request>,
         topics: &TopicNames,
         now: Instant,
     ) -> Matches {
@@ -150,13 +159,9 @@ impl Rules {
             let pattern = &rule.pattern;
             let is_match = pattern.moment == moment
                 && pattern.starting <= now
-                && pattern.api == request.api().name()
+                && api == Some(pattern.api.as_str())
                 && rule.clients.iter().any(|name| name == client)
-                && pattern
-                    .topic
-                    .as_deref()
-                    .is_none_or(|topic| topics.of_request(request).contains(&topic))
-                && rule.fault.is_none_or(|fault| fault.applies_to(request));
+                && request.is_none_or(|request| rule.applies_to(request, topics));
             let fires = *count + 1 == pattern.nth;
             if !is_match || fires && rule.fault.is_some() && matches.fault.is_some() {
                 continue;

@@ -17,6 +17,8 @@ pub const CHECK: i32 = 13;
 pub const MULTI: i32 = 14;
 /// Since 3.5: like create, but also returns the new znode's stat.
 pub const CREATE2: i32 = 15;
+/// Only Apache's servers support it. Its transaction sets the data of `/zookeeper/config`.
+pub const RECONFIG: i32 = 16;
 pub const CHECK_WATCHES: i32 = 17;
 pub const REMOVE_WATCHES: i32 = 18;
 pub const CREATE_CONTAINER: i32 = 19;

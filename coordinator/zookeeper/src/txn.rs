@@ -242,7 +242,7 @@ impl Txn {
     /// Reads a transaction type that may occur either on its own or in a multi.
     fn read(code: i32, r: &mut InputArchive) -> Result<Self, ReadError> {
         Ok(match code {
-            opcode::CREATE => Self::Create {
+            opcode::CREATE | opcode::CREATE2 => Self::Create {
                 path: r.string()?,
                 data: r.buffer()?,
                 acl: Acl::read_list(r)?,
@@ -259,8 +259,8 @@ impl Txn {
                     _ => EphemeralType::Container,
                 },
             },
-            opcode::DELETE => Self::Delete { path: r.string()? },
-            opcode::SET_DATA => {
+            opcode::DELETE | opcode::DELETE_CONTAINER => Self::Delete { path: r.string()? },
+            opcode::SET_DATA | opcode::RECONFIG => {
                 Self::SetData { path: r.string()?, data: r.buffer()?, version: r.int()? }
             }
             opcode::SET_ACL => {

@@ -68,9 +68,15 @@ pub fn headline(run: &Run) -> String {
         };
         sentences.push(text);
     }
-    if sentences.is_empty() && run.violations.is_empty() && run.application.is_none() {
+    if sentences.is_empty()
+        && run.is_complete
+        && run.violations.is_empty()
+        && run.application.is_none()
+    {
         if !run.has_guests {
             sentences.push("The cluster stayed available.".to_owned());
+        } else if run.verdict == Verdict::Pass && run.apache.is_some() {
+            sentences.push("No program exited with an unexpected code.".to_owned());
         } else if run.verdict == Verdict::Pass {
             sentences.push("No guest failed.".to_owned());
         }

@@ -4,7 +4,9 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use report::impact::{ACKS_ONE_LOSS, PartitionOutage, PartitionState};
-use report::run::{AllowedMetadataLoss, ClientSummary, Outage, ReaderSummary, Run, Symptom, Work};
+use report::run::{
+    AllowedMetadataLoss, ClientSummary, InconclusiveKind, Outage, ReaderSummary, Run, Symptom, Work,
+};
 use report::service::{
     CommitOutage, LockHandover, NodeFailure, QuorumKind, QuorumOutage, Stall, StallKind,
 };
@@ -490,8 +492,14 @@ fn records(run: &Run) -> Option<String> {
         || !impact.lost_old_data.is_empty()
         || !impact.may_have_lost.is_empty()
         || impact.lost_metadata;
+    // Only the read-back finds a loss in remote storage.
+    let mut reasons = run.inconclusive_reasons.iter();
+    let is_unread = reasons.any(|reason| reason.kind == InconclusiveKind::ReadBackFailed);
     // After a violation, nothing reads the logs back.
-    if !has_loss && run.main_violation().is_none_or(|violation| violation.is_about_outages()) {
+    if !has_loss
+        && !is_unread
+        && run.main_violation().is_none_or(|violation| violation.is_about_outages())
+    {
         let none = if impact.duplicated == 0 && !run.has_guests {
             "none lost or duplicated"
         } else {

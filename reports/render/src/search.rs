@@ -130,6 +130,10 @@ impl Search {
         }
 
         text += &application(run, style);
+        if let Some(build) = &run.apache {
+            text += &labelled("engine", &build.to_string(), style);
+            text.extend(run.warnings.iter().map(|warning| labelled("note", warning, style)));
+        }
         text.extend(self.notes.iter().map(|note| labelled("note", note, style)));
         for missing in &run.not_simulated {
             text += &labelled("note", &format!("not simulated: {missing}"), style);

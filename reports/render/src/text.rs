@@ -259,6 +259,15 @@ impl<'r> TextReport<'r> {
         if let Some(build) = &run.apache {
             summary += &style.wrap_after("Engine: ", &format!("{build}."));
         }
+        if let Some(instrumentation) = &run.instrumentation {
+            let text = format!(
+                "Classes were instrumented (thread stalls: {}). {} invariants are unsound under \
+                 stalls, and were not evaluated.",
+                group_digits(instrumentation.stalls),
+                instrumentation.unsound_invariants.len()
+            );
+            summary += &style.wrap_after("", &text);
+        }
         if run.statistics.warm_up_cpu_seconds > 0.0 {
             let cpu = run.statistics.warm_up_cpu_seconds;
             summary += &format!("JVM warm-up: {cpu:.1} s of CPU time.\n");
@@ -331,8 +340,10 @@ impl<'r> TextReport<'r> {
             expectation.kind == ExpectationKind::OutageLimit && !expectation.has_held()
         });
         if violations.iter().any(Violation::is_about_outages) && !exceeds_limit {
-            let hint = "if these outages are intended, `rehearsal accept FILE` records them";
-            rows.push(Row::new("", hint.to_owned()));
+            let engine = if self.run.apache.is_some() { " --engine apache" } else { "" };
+            let command = format!("rehearsal accept FILE{engine}");
+            let hint = format!("if these outages are intended, `{command}` records them");
+            rows.push(Row::new("", hint));
         }
         self.rows("Failures", &rows);
     }

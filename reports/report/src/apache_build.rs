@@ -14,7 +14,8 @@ pub struct ApacheBuild {
     /// The releases of all processes that have started, such as `Kafka 3.9.2` and
     /// `ZooKeeper 3.8.4`. Empty before a run.
     pub releases: Vec<String>,
-    /// A checksum of that release's jars and any patched jars, as 8 hex digits.
+    /// A checksum of that release's jars, any patched jars and the scenario's `jars`, as
+    /// 8 hex digits.
     pub jars: String,
     /// Whether some classes were replaced with `--jars`.
     #[serde(rename = "patched")]
@@ -39,8 +40,10 @@ impl ApacheBuild {
             // The engine adds its own warning if it runs another version than the stated one.
             Version { .. }
             | ReplicationThrottles { .. }
+            | SeveralLogDirs { .. }
             | ClientQuotas { .. }
             | TimestampLimits { .. }
+            | IgnoredSettings { .. }
             | JavaClientProperties { .. }
             | OtherFeatures => true,
             _ => limit.needs_apache_engine(),
@@ -56,4 +59,13 @@ impl fmt::Display for ApacheBuild {
         let start = if *is_cold_start { ", cold start" } else { "" };
         write!(f, "Apache {code}, {patched}jars {jars}, Java {java}{start}")
     }
+}
+
+/// The consequences of instrumenting Apache's classes for `stall-threads`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Instrumentation {
+    /// How often a thread was stalled.
+    pub stalls: u64,
+    /// The invariants that were not evaluated, because stalls make them unsound.
+    pub unsound_invariants: Vec<&'static str>,
 }

@@ -89,6 +89,6 @@ impl KnownIssueInfo {
 
 /// The advice for a failure that matches no known issue. Reports print the shrink command after it.
 pub const UNEXPLAINED: &str = "This failure matches no known Kafka or ZooKeeper issue. Unless \
-     the scenario or the cluster configuration explains it, it is either a new finding or a \
-     simulator bug. To report it, shrink the run and attach the resulting file to a rehearsal \
-     issue:";
+     the scenario, the cluster configuration or your own code explains it, it is either a new \
+     finding or a simulator bug. To report it, shrink the run and attach the resulting file to a \
+     rehearsal issue:";

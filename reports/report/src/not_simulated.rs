@@ -26,6 +26,8 @@ pub enum NotSimulated {
         /// The names of the brokers.
         brokers: Vec<String>,
     },
+    /// A step limits a disk fault to one `directory`.
+    DirectoryFault,
     /// These settings throttle replication (KIP-73).
     ReplicationThrottles {
         /// The affected settings.
@@ -56,6 +58,16 @@ pub enum NotSimulated {
         /// The affected settings.
         settings: Vec<String>,
     },
+    /// Only Apache's code can apply `jars`, or these topic configs and changes of broker settings.
+    ApacheSettings {
+        /// The affected settings.
+        settings: Vec<String>,
+    },
+    /// The model does not know these broker settings, but Kafka or a plug-in may.
+    UnknownSettings {
+        /// The affected settings.
+        settings: Vec<String>,
+    },
     /// These producer or consumer properties have no effect in the simulation.
     IgnoredClientProperties {
         /// The names of the properties.
@@ -66,6 +78,8 @@ pub enum NotSimulated {
         /// The names of the properties.
         properties: Vec<String>,
     },
+    /// A client runs a JVM program.
+    JavaClient,
     /// The scenario names a version that has no model of its own.
     Version {
         /// `Kafka` or `ZooKeeper`.
@@ -75,11 +89,24 @@ pub enum NotSimulated {
         /// The version that is simulated instead.
         model: String,
     },
+    /// A step injects a fault into a JVM.
+    JvmFault {
+        /// The step's `do` key.
+        verb: String,
+    },
     /// A step upgrades all features to a release version, including features that are not
     /// simulated.
     OtherFeatures,
     /// `features` sets the levels with which the cluster is formatted.
     FeatureLevels,
+    /// A step runs one of Apache's command-line tools.
+    Tool,
+    /// The scenario has these `zoo.cfg` settings, which only Apache's servers read.
+    #[serde(rename = "zookeeper-settings")]
+    ZooKeeperSettings {
+        /// The affected settings.
+        settings: Vec<String>,
+    },
     /// A step changes a node's version, from or to one whose upgrades are not modelled.
     Upgrade {
         /// `Kafka` or `ZooKeeper`.
@@ -92,7 +119,18 @@ pub enum NotSimulated {
 impl NotSimulated {
     /// Whether the model cannot even approximate this, so that its runs must not pass.
     pub fn needs_apache_engine(&self) -> bool {
-        matches!(self, Self::FeatureLevels | Self::Upgrade { .. })
+        matches!(
+            self,
+            Self::JavaClient
+                | Self::ApacheSettings { .. }
+                | Self::UnknownSettings { .. }
+                | Self::DirectoryFault
+                | Self::FeatureLevels
+                | Self::JvmFault { .. }
+                | Self::Upgrade { .. }
+                | Self::Tool
+                | Self::ZooKeeperSettings { .. }
+        )
     }
 
     /// Whether this concerns the user's cluster or clients, rather than the steps of one run.
@@ -123,9 +161,12 @@ impl fmt::Display for NotSimulated {
                 f,
                 "multiple `log.dirs` ({}). A simulated broker has one disk, so a disk fault \
                  affects all of its replicas. A real broker keeps running with its other log \
-                 directories",
+                 directories; `--engine apache` gives each its own disk",
                 first_names(brokers, 3)
             ),
+            Self::DirectoryFault => {
+                f.write_str("a fault of one `directory`, which needs `--engine apache`")
+            }
             Self::ReplicationThrottles { settings } => write!(
                 f,
                 "replication throttles ({}). Only the `throttle` of a reassignment limits the \
@@ -147,8 +188,17 @@ impl fmt::Display for NotSimulated {
                 first_names(settings, 3)
             ),
             Self::IgnoredSettings { settings } => {
-                write!(f, "{} (ignored by the simulated brokers)", first_names(settings, 5))
+                write!(f, "{} (ignored without `--engine apache`)", first_names(settings, 5))
             }
+            Self::ApacheSettings { settings } => {
+                write!(f, "settings that need `--engine apache`: {}", settings.join(", "))
+            }
+            Self::UnknownSettings { settings } => write!(
+                f,
+                "unknown broker settings, which need `--engine apache`: {}",
+                settings.join(", ")
+            ),
+            Self::JavaClient => f.write_str("a `java` client, which needs `--engine apache`"),
             Self::JavaClientProperties { properties } => write!(
                 f,
                 "client properties that need `--engine apache`: {}",
@@ -169,10 +219,17 @@ impl fmt::Display for NotSimulated {
                 f,
                 "an upgrade from or to {software} {version}, which needs `--engine apache`"
             ),
+            Self::Tool => f.write_str("`run-tool`, which needs `--engine apache`"),
+            Self::ZooKeeperSettings { settings } => write!(
+                f,
+                "{} in `zookeeper-config`, which needs `--engine apache`",
+                first_names(settings, 5)
+            ),
             Self::OtherFeatures => f.write_str(
                 "the upgrade of kraft.version, share.version and streams.version. Since Kafka 4.1, \
                  `--release-version` also makes a static quorum dynamic",
             ),
+            Self::JvmFault { verb } => write!(f, "`{verb}`, which needs `--engine apache`"),
             Self::AdaptivePartitioning { producers } => write!(
                 f,
                 "adaptive partitioning ({}). Records without keys are distributed round-robin. \

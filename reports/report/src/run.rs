@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::apache_build::ApacheBuild;
+use crate::apache_build::{ApacheBuild, Instrumentation};
 use crate::application::ApplicationReport;
 use crate::diagnosis::{Diagnosis, Subject};
 use crate::failure_id::{FailureId, FailureReason};
@@ -73,6 +73,9 @@ pub struct Run {
     /// Set if the run executed Apache's code instead of the model.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub apache: Option<ApacheBuild>,
+    /// Set if Apache's classes were instrumented.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub instrumentation: Option<Instrumentation>,
     /// The impact on the cluster and its clients, regardless of the verdict.
     pub impact: Impact,
     /// The record accounting of each client.
@@ -82,7 +85,8 @@ pub struct Run {
     /// The results of the application under test, if the scenario has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub application: Option<Box<ApplicationReport>>,
-    /// Whether the scenario has guest programs. [`Self::clients`] does not include them.
+    /// Whether the run has clients that [`Self::clients`] does not include: guests, `java` clients,
+    /// or tools and plug-ins that sent records.
     #[serde(skip)]
     pub has_guests: bool,
     /// Whether the scenario has guest programs and no cluster, so that no invariant applies.
@@ -256,6 +260,8 @@ pub enum InconclusiveKind {
     NotSimulated,
     /// The result depends on a value that the cluster's files do not establish.
     UnknownInput,
+    /// A JVM could not find a class that the scenario names.
+    MissingClass,
     /// A run on real Kafka deviated from the scenario.
     RealCluster,
 }
@@ -625,6 +631,7 @@ impl Run {
             kafka_variant: None,
             kafka_version: None,
             apache: None,
+            instrumentation: None,
             impact: Impact::default(),
             clients: Vec::new(),
             readers: Vec::new(),

@@ -72,7 +72,7 @@ pub struct NodeFailure {
     /// The time of the first exit.
     #[serde(serialize_with = "seconds")]
     pub at: Duration,
-    /// Whether a server exited before it had started to serve.
+    /// Whether a server was observed to exit before it had started to serve.
     pub is_startup: bool,
     /// The error of the first exit.
     pub error: String,

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::defect::{Defect, DefectSet};
 use crate::rng::name_hash;
-use crate::{Conn, Disk, Duration, Instant, ListenError, Rng, RngKey, WallTime, WorkTime};
+use crate::{Conn, Disk, Duration, Instant, JvmFault, ListenError, Rng, RngKey, WallTime, WorkTime};
 
 /// Executes the requests that a machine makes through its [`Context`], which documents each method.
 #[allow(missing_docs, reason = "`Context` documents the methods")]
@@ -43,6 +43,11 @@ pub trait Environment {
     fn is_monitored(&self) -> bool {
         false
     }
+    /// Defaults to `false`.
+    fn has_fault(&self, _fault: JvmFault) -> bool {
+        false
+    }
+    fn note_injection(&mut self, _fault: JvmFault) {}
     /// Closes the connection by default.
     fn shutdown(&mut self, conn: Conn) {
         self.close(conn);
@@ -176,6 +181,16 @@ impl<'a, E> Context<'a, E> {
         self.environment.is_monitored()
     }
 
+    /// Whether the fault is switched on for this node. No input announces a change.
+    pub fn has_fault(&self, fault: JvmFault) -> bool {
+        self.environment.has_fault(fault)
+    }
+
+    /// Reports that the fault has affected the process. Otherwise, its step has had no effect.
+    pub fn note_injection(&mut self, fault: JvmFault) {
+        self.environment.note_injection(fault);
+    }
+
     /// Flushes the queued bytes, then closes the connection. No further input is delivered for
     /// `conn`.
     pub fn close(&mut self, conn: Conn) {
@@ -307,6 +322,12 @@ impl Environment for SocketCapture<'_> {
         self.calls.push(SocketCall::Abort(conn));
     }
 
+    fn has_fault(&self, fault: JvmFault) -> bool {
+        self.inner.has_fault(fault)
+    }
+    fn note_injection(&mut self, fault: JvmFault) {
+        self.inner.note_injection(fault);
+    }
     fn now(&self) -> Instant {
         self.inner.now()
     }

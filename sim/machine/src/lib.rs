@@ -18,6 +18,7 @@ mod event;
 mod frame_decoder;
 mod input;
 mod invariant;
+mod jvm_fault;
 mod metrics;
 mod rng;
 mod sorted_map;
@@ -34,6 +35,7 @@ pub use disk::{Disk, DiskAccess, DiskContents, DiskError, Ticket, parent_dir, pa
 pub use event::{Component, Event, Level};
 pub use frame_decoder::{FrameDecoder, FrameTooLong};
 pub use input::{CloseReason, Conn, Input, ListenError, Peer, as_hex};
+pub use jvm_fault::JvmFault;
 pub use metrics::{Metric, MetricKind, MetricLabels, MetricSource, Sample, Scrape};
 pub use rng::{Rng, RngKey};
 pub use sorted_map::{Entry, SortedMap, SortedSet};

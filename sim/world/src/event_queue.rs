@@ -44,7 +44,7 @@ pub(crate) enum QueuedEvent {
     /// The node can handle the first input in its inbox.
     ServiceDone { node: u32, token: u32 },
     /// A sync completes.
-    SyncDone { node: u32, request: u32 },
+    SyncDone { node: u32, disk: u32, request: u32 },
 }
 
 /// The capacity of the sorted list of imminent events.

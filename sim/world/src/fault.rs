@@ -1,7 +1,7 @@
 //! All actions that can be applied to a simulation, represented as data. They appear in plans and
 //! traces, and each applied action is included in the fingerprint.
 
-use machine::Duration;
+use machine::{Duration, JvmFault};
 use serde::{Deserialize, Serialize};
 
 use crate::fingerprint::Fingerprint;
@@ -38,7 +38,7 @@ pub enum Fault {
     PowerLoss { host: HostId },
     /// The same as [`Self::Boot`], for a node that has run before.
     Restart { node: NodeId },
-    /// Empties a node's disk, as if it had been replaced. The node should be down.
+    /// Empties a node's disks, as if they had been replaced. The node should be down.
     Wipe { node: NodeId },
     /// Gives the host a new IP address. For `cached_for`, processes that are already running still
     /// resolve its names to the old address, which does not respond. The host's nodes should be
@@ -58,11 +58,17 @@ pub enum Fault {
     Bandwidth { from: HostId, to: HostId, bytes_per_second: u64 },
     /// See [`DiskFault`].
     Disk { node: NodeId, fault: DiskFault },
+    /// Like [`Self::Disk`], but only for the disk that holds `directory`.
+    DiskAt { node: NodeId, directory: String, fault: DiskFault },
+    /// Like [`Self::Wipe`], but only for the disk that holds `directory`.
+    WipeAt { node: NodeId, directory: String },
     /// See [`ClockFault`].
     Clock { node: NodeId, change: ClockFault },
     /// Each input takes `per_input` to process, plus `per_byte_nanos` per byte received. Further
     /// inputs queue up.
     ServiceTime { node: NodeId, per_input: Duration, per_byte_nanos: u64 },
+    /// Switches a fault on or off, for the node's current and later processes.
+    Jvm { node: NodeId, fault: JvmFault, is_on: bool },
     /// Flips one bit in the next bytes that arrive over this link. TCP's checksum does not detect
     /// it.
     CorruptPacket { from: HostId, to: HostId },
@@ -149,7 +155,10 @@ impl Fault {
             | Self::Restart { node }
             | Self::Wipe { node }
             | Self::Disk { node, .. }
+            | Self::DiskAt { node, .. }
+            | Self::WipeAt { node, .. }
             | Self::Clock { node, .. }
+            | Self::Jvm { node, .. }
             | Self::ServiceTime { node, .. } => Some(node),
             _ => None,
         }
@@ -184,6 +193,15 @@ impl Fingerprint {
                 self.disk_fault(fault);
                 (15, [node.0.into(), 0, 0, 0])
             }
+            Fault::DiskAt { node, directory, fault } => {
+                self.text(directory);
+                self.disk_fault(fault);
+                (26, [node.0.into(), 0, 0, 0])
+            }
+            Fault::WipeAt { node, directory } => {
+                self.text(directory);
+                (27, [node.0.into(), 0, 0, 0])
+            }
             Fault::Clock { node, change: ClockFault::Step { micros } } => {
                 (16, [node.0.into(), *micros as u64, 0, 0])
             }
@@ -192,6 +210,9 @@ impl Fingerprint {
             }
             Fault::ServiceTime { node, per_input, per_byte_nanos } => {
                 (18, [node.0.into(), per_input.as_micros(), *per_byte_nanos, 0])
+            }
+            Fault::Jvm { node, fault, is_on } => {
+                (30, [node.0.into(), *fault as u64, (*is_on).into(), 0])
             }
             Fault::CorruptPacket { from, to } => (19, [from.0.into(), to.0.into(), 0, 0]),
             Fault::Filter { from, to, filter, is_on } => {

@@ -1,15 +1,17 @@
 //! The state of a node other than its machine: process lifecycle, inbox, wake-up timer, clock and
-//! disk.
+//! disks.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use machine::{Input, Instant, Rng, RngKey};
+use machine::{Input, Instant, JvmFault, Rng, RngKey};
 
 use crate::clock::NodeClock;
 use crate::disk::SimDisk;
+use crate::disks::Disks;
 use crate::event_queue::{Cause, Queue, QueuedEvent};
 use crate::fault::{ClockFault, Fault};
+use crate::jvm_faults::JvmFaults;
 
 /// The arguments for creating the machine of a new process.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,7 +62,8 @@ pub(crate) struct Node {
     is_wake_queued: bool,
     rngs: BTreeMap<RngKey, Rng>,
     pub(crate) clock: NodeClock,
-    pub(crate) disk: SimDisk,
+    pub(crate) disks: Disks,
+    pub(crate) jvm_faults: JvmFaults,
     pub(crate) exit: Option<(i32, Arc<str>)>,
 }
 
@@ -91,7 +94,8 @@ impl Node {
             is_wake_queued: false,
             rngs: BTreeMap::new(),
             clock: NodeClock::default(),
-            disk: SimDisk::new(seed, id, name),
+            disks: Disks::new(SimDisk::new(seed, id, name)),
+            jvm_faults: JvmFaults::default(),
             exit: None,
         }
     }
@@ -101,7 +105,7 @@ impl Node {
         self.incarnation += 1;
         self.is_running = true;
         self.exit = None;
-        self.disk.start_process(self.incarnation);
+        self.disks.all_mut().for_each(|disk| disk.start_process(self.incarnation));
         self.enqueue(Input::Booted, 0, queue);
         ProcessStart { node: Arc::clone(&self.name), incarnation: self.incarnation }
     }
@@ -119,7 +123,7 @@ impl Node {
         self.wake_at = None;
         self.carried_nanos = 0;
         self.rngs.clear();
-        self.disk.end_process();
+        self.disks.all_mut().for_each(SimDisk::end_process);
     }
 
     pub(crate) fn is_up(&self) -> bool {
@@ -136,9 +140,15 @@ impl Node {
                 self.shuffle_connections();
                 self.schedule_service(queue);
             }
-            Fault::Wipe { .. } => self.disk.wipe(),
+            Fault::Wipe { .. } => self.disks.wipe(None),
+            Fault::WipeAt { directory, .. } => self.disks.wipe(Some(directory)),
+            Fault::DiskAt { directory, fault, .. } => {
+                for (ticket, cause) in self.disks.at_mut(directory).apply(fault, queue) {
+                    self.enqueue(Input::DiskReady { ticket }, cause, queue);
+                }
+            }
             Fault::Disk { fault, .. } => {
-                for (ticket, cause) in self.disk.apply(fault, queue) {
+                for (ticket, cause) in self.disks.apply(fault, queue) {
                     self.enqueue(Input::DiskReady { ticket }, cause, queue);
                 }
             }
@@ -153,6 +163,7 @@ impl Node {
                 self.micros_per_input = per_input.as_micros();
                 self.nanos_per_byte = *per_byte_nanos;
             }
+            Fault::Jvm { fault, is_on, .. } => self.jvm_faults.switch(*fault, *is_on, queue.now()),
             other => unreachable!("{other:?} does not apply to a running node"),
         }
     }
@@ -162,8 +173,10 @@ impl Node {
         match fault {
             Fault::Pause { .. } => self.is_up(),
             Fault::Resume { .. } => self.is_paused,
-            Fault::Wipe { .. } => self.disk.files().next().is_some(),
-            Fault::Disk { fault, .. } => self.disk.would_change(fault),
+            Fault::Wipe { .. } => self.disks.all().any(|disk| disk.files().next().is_some()),
+            Fault::WipeAt { directory, .. } => self.disks.at(directory).files().next().is_some(),
+            Fault::DiskAt { directory, fault, .. } => self.disks.at(directory).would_change(fault),
+            Fault::Disk { fault, .. } => self.disks.all().any(|disk| disk.would_change(fault)),
             Fault::Clock { change: ClockFault::Step { micros }, .. } => *micros != 0,
             Fault::Clock { change: ClockFault::Drift { ppm }, .. } => {
                 *ppm != self.clock.drift_ppm()
@@ -172,13 +185,16 @@ impl Node {
                 self.micros_per_input != per_input.as_micros()
                     || self.nanos_per_byte != *per_byte_nanos
             }
+            Fault::Jvm { fault, is_on, .. } => self.jvm_faults.is_on(*fault) != *is_on,
             other => unreachable!("{other:?} does not apply to a running node"),
         }
     }
 
-    /// Whether the node is up, its disk is healthy, and its CPU is not slowed down.
-    pub(crate) fn is_healthy(&self) -> bool {
-        self.is_up() && self.disk.is_healthy() && self.micros_per_input <= 10_000
+    /// Whether the node is up, and neither its CPU nor its threads are slow.
+    pub(crate) fn is_responsive(&self) -> bool {
+        self.is_up()
+            && self.micros_per_input <= 10_000
+            && !self.jvm_faults.is_on(JvmFault::ThreadStalls)
     }
 
     pub(crate) fn rng(&mut self, seed: u64, key: RngKey) -> &mut Rng {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use machine::{
-    Conn, Disk, DiskAccess, DiskContents, DiskError, Environment, Instant, ListenError, Rng,
-    RngKey, Ticket, WallTime, WorkTime,
+    Conn, Disk, DiskAccess, DiskContents, DiskError, Environment, Instant, JvmFault, ListenError,
+    Rng, RngKey, Ticket, WallTime, WorkTime,
 };
 
 use crate::disk::SimDisk;
@@ -60,6 +60,14 @@ impl NodeContext<'_> {
 impl Environment for NodeContext<'_> {
     fn is_monitored(&self) -> bool {
         self.state.is_monitored
+    }
+
+    fn has_fault(&self, fault: JvmFault) -> bool {
+        self.node().jvm_faults.is_on(fault)
+    }
+
+    fn note_injection(&mut self, fault: JvmFault) {
+        self.node_mut().jvm_faults.note_injection(fault);
     }
 
     #[inline]
@@ -181,7 +189,7 @@ impl NodeContext<'_> {
         call: impl FnOnce(&mut SimDisk) -> Result<T, DiskError>,
     ) -> Result<T, DiskError> {
         let WorldState { nodes, queue, .. } = &mut *self.state;
-        let disk = &mut nodes[self.id as usize].disk;
+        let disk = nodes[self.id as usize].disks.at_mut(path);
         let result = disk.access(queue).and_then(|()| call(disk));
         self.record_failure(path, result)
     }
@@ -189,7 +197,7 @@ impl NodeContext<'_> {
     #[inline(always)]
     fn wait_if_slow(&mut self, path: &str, access: DiskAccess) -> Result<(), DiskError> {
         let WorldState { nodes, queue, .. } = &mut *self.state;
-        let result = nodes[self.id as usize].disk.wait_if_slow(access, queue);
+        let result = nodes[self.id as usize].disks.at_mut(path).wait_if_slow(access, queue);
         self.record_failure(path, result)
     }
 
@@ -202,7 +210,7 @@ impl NodeContext<'_> {
         call: impl FnOnce(&SimDisk) -> Result<T, DiskError>,
     ) -> Result<T, DiskError> {
         let WorldState { nodes, queue, .. } = &mut *self.state;
-        let disk = &mut nodes[self.id as usize].disk;
+        let disk = nodes[self.id as usize].disks.at_mut(path);
         let result = disk.access_cached(path, queue).and_then(|()| call(disk));
         self.record_failure(path, result)
     }
@@ -223,6 +231,11 @@ impl NodeContext<'_> {
         result
     }
 
+    fn ensure_same_disk(&self, from: &str, to: &str) -> Result<(), DiskError> {
+        let disks = &self.node().disks;
+        if disks.number_at(from) == disks.number_at(to) { Ok(()) } else { Err(DiskError::Io) }
+    }
+
     fn record_write(
         &mut self,
         tag: u8,
@@ -237,7 +250,7 @@ impl NodeContext<'_> {
 
     fn request_sync(&mut self, path: &str, is_dir: bool) -> Ticket {
         let WorldState { nodes, queue, .. } = &mut *self.state;
-        let ticket = nodes[self.id as usize].disk.sync(path, is_dir, queue);
+        let ticket = nodes[self.id as usize].disks.at_mut(path).sync(path, is_dir, queue);
         self.record(47, || Output::SyncRequested { ticket, path: path.into() });
         self.state.fingerprint.number(ticket.0);
         self.state.fingerprint.text(path);
@@ -278,7 +291,7 @@ impl Disk for NodeContext<'_> {
 
     fn read(&mut self, path: &str, offset: u64, length: usize) -> Result<Bytes, DiskError> {
         let WorldState { nodes, queue, .. } = &mut *self.state;
-        let loaded = nodes[self.id as usize].disk.load(path, offset, length, queue);
+        let loaded = nodes[self.id as usize].disks.at_mut(path).load(path, offset, length, queue);
         self.record_failure(path, loaded)?;
         self.wait_if_slow(path, DiskAccess::Read)?;
         self.read_cached(path, |disk| disk.read(path, offset, length))
@@ -291,6 +304,7 @@ impl Disk for NodeContext<'_> {
     }
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
+        self.ensure_same_disk(from, to)?;
         self.access(from, |disk| disk.rename(from, to))?;
         self.record_text(45, from, |from| Output::Renamed { from, to: to.into() });
         self.state.fingerprint.text(to);
@@ -304,6 +318,7 @@ impl Disk for NodeContext<'_> {
     }
 
     fn rename_dir(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
+        self.ensure_same_disk(from, to)?;
         self.access(from, |disk| disk.rename_dir(from, to))?;
         self.record_text(45, from, |from| Output::Renamed { from, to: to.into() });
         self.state.fingerprint.text(to);
@@ -317,7 +332,7 @@ impl Disk for NodeContext<'_> {
     }
 
     fn contents(&self) -> Option<&dyn DiskContents> {
-        Some(&self.node().disk)
+        Some(&self.node().disks)
     }
 
     fn sync(&mut self, path: &str) -> Ticket {
@@ -331,11 +346,12 @@ impl Disk for NodeContext<'_> {
     fn transfer_unstored(&mut self, access: DiskAccess, count: u64) -> Result<(), DiskError> {
         let WorldState { nodes, queue, fingerprint, .. } = &mut *self.state;
         fingerprint.number(count);
-        nodes[self.id as usize].disk.transfer_unstored(access, count, queue)
+        nodes[self.id as usize].disks.root.transfer_unstored(access, count, queue)
     }
 
     fn allocate_unstored(&mut self, path: &str, count: u64) -> Result<(), DiskError> {
-        let allocated = self.state.nodes[self.id as usize].disk.allocate_unstored(path, count);
+        let allocated =
+            self.state.nodes[self.id as usize].disks.at_mut(path).allocate_unstored(path, count);
         self.record_failure(path, allocated)
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use machine::{Conn, Context, Duration, Input, Instant, Machine, WallTime};
+use machine::{Conn, Context, Duration, Input, Instant, JvmFault, Machine, WallTime};
 
 use crate::event_queue::NodeInput;
 use crate::node::Node;
@@ -97,8 +97,8 @@ impl<M: Machine> World<M> {
         assert!((host.0 as usize) < tcp.network.hosts.len(), "the host must be added first");
         let id = nodes.len() as u32;
         let mut node = Node::new(*seed, id, name, host.0);
-        node.disk.set_hardware(*hardware);
-        node.disk.recent_chunks = recent_chunks.clone();
+        node.disks.root.set_hardware(*hardware);
+        node.disks.root.recent_chunks = recent_chunks.clone();
         nodes.push(node);
         tcp.add_node();
         self.machines.push(None);
@@ -126,9 +126,17 @@ impl<M: Machine> World<M> {
         self.state.tcp.half_closing_nodes.push(node.0);
     }
 
-    /// Limits a node's disk to `size` bytes. Disks are unlimited by default.
+    /// Limits each of a node's disks to `size` bytes. Disks are unlimited by default.
     pub fn set_disk_size(&mut self, node: NodeId, size: u64) {
-        self.state.nodes[node.0 as usize].disk.set_size(size);
+        self.state.nodes[node.0 as usize].disks.all_mut().for_each(|disk| disk.set_size(size));
+    }
+
+    /// Gives a node another disk for everything in `directory`, unless that directory exists. The
+    /// node must be down.
+    pub fn mount_disk(&mut self, node: NodeId, directory: &str) {
+        let node = &mut self.state.nodes[node.0 as usize];
+        assert!(!node.is_running, "disks are mounted before a process starts");
+        node.disks.mount(self.state.seed, &node.name, directory);
     }
 
     /// Handles the next input, however far in the future it is. Returns `None` if nothing is
@@ -169,6 +177,7 @@ impl<M: Machine> World<M> {
         self.state.queue.advance_to(at.as_micros());
     }
 
+    #[inline(always)]
     fn handle(&mut self, due: NodeInput) {
         let Self { state, machines, step, .. } = self;
         let NodeInput { node, input, cause } = due;
@@ -258,6 +267,16 @@ impl<M: Machine> World<M> {
     /// simulation has changed.
     pub fn wake(&mut self, node: NodeId) {
         self.state.nodes[node.0 as usize].force_wake(&mut self.state.queue);
+    }
+
+    /// Like [`Self::wake`], but executes the step at once, ahead of the node's queued inputs.
+    ///
+    /// # Panics
+    /// If the node is down.
+    #[cold]
+    pub fn wake_now(&mut self, node: NodeId) -> &Step<M::Event> {
+        self.handle(NodeInput { node: node.0, input: Input::Woke, cause: 0 });
+        &self.step
     }
 }
 
@@ -368,6 +387,11 @@ impl<M: Machine> World<M> {
         !self.state.tcp.network.used_filters.contains(&(from.0, to.0, *filter))
     }
 
+    /// Whether the fault that was switched on at `from` has affected any process of the node.
+    pub fn was_injected(&self, node: NodeId, fault: JvmFault, from: Instant) -> bool {
+        self.node(node).jvm_faults.was_injected(fault, from.as_micros())
+    }
+
     /// Resolves `address` (`host:port`) as seen from the host `from`. Returns `None` if the name is
     /// unknown there.
     pub fn resolve(&self, from: HostId, address: &str) -> Option<(HostId, u16)> {
@@ -418,10 +442,19 @@ impl<M: Machine> World<M> {
         self.state.tcp.is_retransmitting(a.0, b.0)
     }
 
-    /// Whether a node is up, its disk works, and neither its CPU nor its network card is
+    /// Whether a node is up, its disks work, and neither its CPU nor its network card is
     /// overloaded.
     pub fn is_healthy(&self, node: NodeId) -> bool {
-        self.node(node).is_healthy() && !self.has_saturated_network(node)
+        self.is_responsive(node) && self.node(node).disks.all().all(|disk| disk.is_healthy())
+    }
+
+    /// Like [`Self::is_healthy`], but ignores all disks except the one that holds `path`.
+    pub fn is_healthy_at(&self, node: NodeId, path: &str) -> bool {
+        self.is_responsive(node) && self.node(node).disks.at(path).is_healthy()
+    }
+
+    fn is_responsive(&self, node: NodeId) -> bool {
+        self.node(node).is_responsive() && !self.has_saturated_network(node)
     }
 
     /// Whether the network card of a node's host has a long queue in either direction.
@@ -430,19 +463,24 @@ impl<M: Machine> World<M> {
         card.as_ref().is_some_and(|card| card.is_congested(self.state.queue.now()))
     }
 
-    /// Whether a node's own data has filled its disk. [`crate::DiskFault::Full`] does not count.
+    /// Whether a node's own data has filled a disk. [`crate::DiskFault::Full`] does not count.
     pub fn has_full_disk(&self, node: NodeId) -> bool {
-        self.node(node).disk.is_full()
+        self.node(node).disks.all().any(|disk| disk.is_full())
     }
 
-    /// Whether a node's disk is stalled.
+    /// Whether any of a node's disks is stalled.
     pub fn has_stalled_disk(&self, node: NodeId) -> bool {
-        self.node(node).disk.is_stalled()
+        self.node(node).disks.all().any(|disk| disk.is_stalled())
     }
 
-    /// Whether a node's disk is neither stalled nor failing.
+    /// Whether the disk that holds `path` is stalled.
+    pub fn has_stalled_disk_at(&self, node: NodeId, path: &str) -> bool {
+        self.node(node).disks.at(path).is_stalled()
+    }
+
+    /// Whether a node's disks are neither stalled nor failing.
     pub fn has_working_disk(&self, node: NodeId) -> bool {
-        self.node(node).disk.works()
+        self.node(node).disks.all().all(|disk| disk.works())
     }
 
     /// A node's monotonic clock.
@@ -453,12 +491,12 @@ impl<M: Machine> World<M> {
     /// The length of the file's prefix that is guaranteed to survive power loss, taking ignored
     /// syncs into account. `None` if even its directory entry may be lost.
     pub fn durable_len(&self, node: NodeId, path: &str) -> Option<u64> {
-        self.node(node).disk.durable_len(path)
+        self.node(node).disks.at(path).durable_len(path)
     }
 
     /// Whether power loss could shorten this file. False if there is no such file.
     pub fn has_unsynced_data(&self, node: NodeId, path: &str) -> bool {
-        self.node(node).disk.has_unsynced_data(path)
+        self.node(node).disks.at(path).has_unsynced_data(path)
     }
 
     /// A node's wall clock.
@@ -473,11 +511,11 @@ impl<M: Machine> World<M> {
 
     /// A file's bytes as its machine would read them now.
     pub fn file(&self, node: NodeId, path: &str) -> Option<Bytes> {
-        self.node(node).disk.read(path, 0, usize::MAX).ok()
+        self.node(node).disks.at(path).read(path, 0, usize::MAX).ok()
     }
 
     /// The paths and lengths of a node's files, as its machine sees them.
     pub fn files(&self, node: NodeId) -> impl Iterator<Item = (&str, u64)> {
-        self.node(node).disk.files()
+        self.node(node).disks.all().flat_map(|disk| disk.files())
     }
 }

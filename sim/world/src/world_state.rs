@@ -87,8 +87,8 @@ impl WorldState {
                 cause.map(|cause| NodeInput { node, input: Input::Woke, cause })
             }
             QueuedEvent::ServiceDone { node, token } => return self.serve(node, token),
-            QueuedEvent::SyncDone { node, request } => {
-                let synced = self.nodes[node as usize].disk.sync_done(request);
+            QueuedEvent::SyncDone { node, disk, request } => {
+                let synced = self.nodes[node as usize].disks.numbered(disk).sync_done(request);
                 synced.map(|(input, cause)| NodeInput { node, input, cause })
             }
             QueuedEvent::RetransmissionTimeout { socket, token } => {
@@ -197,7 +197,7 @@ impl WorldState {
     pub(crate) fn power_off(&mut self, host: u32) {
         self.tcp.power_off(host);
         for node in self.nodes.iter_mut().filter(|node| node.host == host) {
-            node.disk.power_loss(self.queue.now());
+            node.disks.all_mut().for_each(|disk| disk.power_loss(self.queue.now()));
         }
     }
 
@@ -220,7 +220,10 @@ impl WorldState {
             | Fault::Resume { node }
             | Fault::Wipe { node }
             | Fault::Disk { node, .. }
+            | Fault::DiskAt { node, .. }
+            | Fault::WipeAt { node, .. }
             | Fault::Clock { node, .. }
+            | Fault::Jvm { node, .. }
             | Fault::ServiceTime { node, .. } => self.nodes[node.0 as usize].would_change(fault),
             Fault::NewAddress { .. } => true,
             of_link => network.would_change(of_link),
@@ -235,7 +238,10 @@ impl WorldState {
             | Fault::Resume { node }
             | Fault::Wipe { node }
             | Fault::Disk { node, .. }
+            | Fault::DiskAt { node, .. }
+            | Fault::WipeAt { node, .. }
             | Fault::Clock { node, .. }
+            | Fault::Jvm { node, .. }
             | Fault::ServiceTime { node, .. } => {
                 self.nodes[node.0 as usize].apply(fault, &mut self.queue);
             }

@@ -80,6 +80,11 @@ pub fn topic_keys() -> impl Iterator<Item = &'static str> {
     TOPIC_KEYS.iter().map(|key| key.name)
 }
 
+/// The [`topic_keys`], and those of later releases that are not modelled.
+pub fn all_topic_keys() -> impl Iterator<Item = &'static str> {
+    topic_keys().chain(UNMODELLED_TOPIC_KEYS.iter().map(|(key, _)| key.name))
+}
+
 /// The broker key that provides the default for a topic config.
 pub fn broker_key_of_topic_key(name: &str) -> Option<&'static str> {
     topic_key(name)?.broker_key

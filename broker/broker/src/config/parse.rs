@@ -48,10 +48,6 @@ impl KafkaConfig {
         let listeners = Listeners::from_properties(&given)?;
         given.check_rules(&listeners)?;
         listeners.add_warnings(&mut warnings);
-        if split_list(given.value("log.dirs").unwrap_or_default()).count() > 1 {
-            let message = "log.dirs: only the first directory is used".to_owned();
-            warnings.push(ConfigWarning::Other(message));
-        }
         Ok((given.into_config(listeners, mechanisms)?, warnings))
     }
 }

@@ -208,7 +208,6 @@ fn keys_without_effect_cause_warnings() {
         log.cleaner.threads=2
         compression.type=producer
         ssl.keystore.location=/keys
-        log.dirs=/a,/b
         num.partitons=3
         fetch.max.bytes=5000
         listeners=SSL://:9093,PLAINTEXT://:9092

@@ -7,6 +7,7 @@ mod keys;
 mod parse;
 mod server_line;
 use std::fmt;
+use std::sync::Arc;
 
 use machine::{Duration, SortedMap, defect};
 
@@ -64,6 +65,8 @@ pub struct QuorumPeerConfig {
     pub container_check_interval: Duration,
     pub mechanisms: Mechanisms,
     pub release: &'static ZooKeeperRelease,
+    /// All settings as they were written.
+    pub originals: Arc<SortedMap<String, String>>,
 }
 
 /// One `server.N` line.

@@ -4,6 +4,8 @@
 //! `cnxTimeout`), because `zoo.cfg` may contain them. Errors are reported in file order, whereas
 //! Java reports them in hash table order.
 
+use std::sync::Arc;
+
 use machine::{Duration, SortedMap, SortedSet};
 
 use super::ConfigErrorKind::{NotModelled, Refused};
@@ -60,6 +62,7 @@ impl QuorumPeerConfig {
             let result = draft.set_property(key, value);
             result.map_err(|(kind, message)| error(Some(key), kind, message))?;
         }
+        draft.config.originals = Arc::new(properties.iter().cloned().collect());
         draft.finish(myid)
     }
 }
@@ -120,6 +123,7 @@ impl ConfigDraft<'_> {
             container_check_interval: Duration::from_secs(60),
             mechanisms,
             release,
+            originals: Arc::default(),
         };
         Self {
             syntax,

@@ -31,6 +31,7 @@ mod packet_type {
     pub const REVALIDATE: i32 = 6;
     pub const SYNC: i32 = 7;
     pub const INFORM: i32 = 8;
+    pub const COMMITANDACTIVATE: i32 = 9;
     pub const NEWLEADER: i32 = 10;
     pub const FOLLOWERINFO: i32 = 11;
     pub const UPTODATE: i32 = 12;
@@ -40,6 +41,7 @@ mod packet_type {
     pub const OBSERVERINFO: i32 = 16;
     pub const LEADERINFO: i32 = 17;
     pub const ACKEPOCH: i32 = 18;
+    pub const INFORMANDACTIVATE: i32 = 19;
 }
 
 /// A client request that only the leader can handle.
@@ -225,6 +227,14 @@ impl QuorumPacket {
             packet_type::INFORM => Self::Inform(Arc::new(TxnLogEntry::decode(data)?)),
             packet_type::ACK => Self::Ack { zxid },
             packet_type::COMMIT => Self::Commit { zxid },
+            // Apache's servers commit a `reconfig` with these two, which name the next leader.
+            packet_type::COMMITANDACTIVATE if r.remaining() == size_of::<i64>() => {
+                Self::Commit { zxid }
+            }
+            packet_type::INFORMANDACTIVATE if has_data => {
+                r.long()?;
+                Self::Inform(Arc::new(TxnLogEntry::decode(r.into_remaining())?))
+            }
             packet_type::PING => {
                 let mut touched = Vec::new();
                 while r.remaining() > 0 {

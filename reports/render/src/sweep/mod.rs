@@ -340,6 +340,14 @@ impl SweepSummary {
         self.baseline.entry(key.to_owned()).or_default();
     }
 
+    /// The keys of a run's unexplained violations that the baseline does not accept.
+    pub fn unaccepted_ids<'r>(&self, run: &'r SweptRun) -> BTreeSet<&'r str> {
+        let unexplained =
+            run.failures.iter().filter(|failure| failure.class == FailureClass::Unexplained);
+        let keys = unexplained.map(|failure| failure.key.as_str());
+        keys.filter(|key| !self.baseline.contains_key(*key)).collect()
+    }
+
     /// Records what the runs of a scenario are checked for.
     pub fn add_scope(&mut self, title: String, scope: SweepScope) {
         let entry = (title, scope);

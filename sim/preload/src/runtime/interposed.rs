@@ -1,4 +1,4 @@
-//! Overrides the libc functions that complete without a system call.
+//! Overrides the library functions that complete without a system call.
 //!
 //! They are only called from C code, which passes each [`UserPtr`] as the function's man page
 //! requires.
@@ -63,4 +63,10 @@ extern "C" fn sched_getcpu() -> i32 {
 #[unsafe(no_mangle)]
 extern "C" fn rand_r(_state: i64) -> i32 {
     random::next() as i32 & i32::MAX
+}
+
+/// `std::random_device::_M_getval` would use RDRAND. RocksDB derives its ids from it.
+#[unsafe(export_name = "_ZNSt13random_device9_M_getvalEv")]
+extern "C" fn random_device_value(_device: i64) -> u32 {
+    random::next() as u32
 }

@@ -79,6 +79,8 @@ pub struct Socket {
     /// The connection, which is kept after it has closed.
     pub conn: Option<Conn>,
     pub received: BytesMut,
+    /// How many bytes short writes have left for the process to write again.
+    pub rejected_bytes: usize,
     /// The error that the next call reports.
     pub error: Option<Errno>,
     /// Integer options, keyed by level and name. They have no effect.
@@ -114,6 +116,7 @@ impl Default for Socket {
             peer: None,
             conn: None,
             received: BytesMut::new(),
+            rejected_bytes: 0,
             error: None,
             options: BTreeMap::new(),
         }

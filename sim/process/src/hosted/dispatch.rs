@@ -82,6 +82,10 @@ impl Kernel<'_, '_> {
             libc::SYS_msync => self.sync_mapping(a),
             libc::SYS_munmap => self.unmap(a),
             libc::SYS_fchmod | libc::SYS_fchown | libc::SYS_fadvise64 => Ok(0),
+            libc::SYS_fstatfs => self.describe_file_system(b),
+            // Neither call guarantees any effect.
+            libc::SYS_readahead | libc::SYS_sync_file_range => Ok(0),
+            libc::SYS_fallocate => Err(Errno::EOPNOTSUPP.into()),
 
             // Paths
             libc::SYS_open
@@ -113,7 +117,7 @@ impl Kernel<'_, '_> {
             }
 
             // The process and its host
-            libc::SYS_exit_group => Err(CallError::Exited(a as i32 & 0xff)),
+            libc::SYS_exit_group => self.exit(a as i32 & 0xff),
             libc::SYS_getcwd => Ok(self.memory.write(a, b"/\0").map(|()| 2)?),
             libc::SYS_getuid | libc::SYS_geteuid | libc::SYS_getgid | libc::SYS_getegid => {
                 Ok(USER_ID)
@@ -129,10 +133,11 @@ impl Kernel<'_, '_> {
             | libc::SYS_membarrier
             | libc::SYS_prctl
             | libc::SYS_getcpu
+            | libc::SYS_io_uring_setup
             | libc::SYS_arch_prctl => Err(Errno::ENOSYS.into()),
-            libc::SYS_clone | libc::SYS_fork | libc::SYS_vfork | libc::SYS_execve => {
-                Err(CallError::Unsupported("starts another program".to_owned()))
-            }
+            // Libraries such as RocksDB try to run commands to identify the platform.
+            libc::SYS_clone | libc::SYS_fork | libc::SYS_vfork => Err(Errno::ENOSYS.into()),
+            libc::SYS_execve => Err(CallError::Unsupported("starts another program".to_owned())),
             _ => Err(CallError::Unsupported(format!("makes the unsupported system call {number}"))),
         }
     }
@@ -153,13 +158,17 @@ impl Kernel<'_, '_> {
             libc::SYS_utimensat => self.set_times(&path, a, 1_000),
             libc::SYS_statfs => {
                 self.look_up(&path)?;
-                let all = DISK_BLOCKS;
-                let kind = libc::EXT4_SUPER_MAGIC;
-                self.return_words(a, [kind, 4_096, all, all, all, all, all, 0, 255, 4_096, 32])
+                self.describe_file_system(a)
             }
             // The remaining calls check or change permissions, and every access is permitted.
             _ => Ok(self.look_up(&path).map(|_| 0)?),
         }
+    }
+
+    fn describe_file_system(&self, result: i64) -> CallResult {
+        let all = DISK_BLOCKS;
+        let kind = libc::EXT4_SUPER_MAGIC;
+        self.return_words(result, [kind, 4_096, all, all, all, all, all, 0, 255, 4_096, 32])
     }
 
     fn return_words<const N: usize>(&self, result: i64, words: [i64; N]) -> CallResult {

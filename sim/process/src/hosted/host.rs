@@ -60,6 +60,8 @@ impl Host {
                 Some(format!("127.0.0.1 localhost\n{lines}").into())
             }
             "/etc/passwd" => Some("user:x:1000:1000::/:/bin/false\n".into()),
+            // Java needs this for `Files.getFileStore`, which DescribeLogDirs calls.
+            "/proc/mounts" => Some("/dev/root / ext4 rw 0 0\n".into()),
             "/etc/nsswitch.conf" => Some("passwd: files\ngroup: files\nhosts: files\n".into()),
             _ => {
                 let fixed = preload::protocol::host_file(path).map(Bytes::from);
@@ -84,6 +86,12 @@ impl Mounts {
     pub fn new(targets: impl IntoIterator<Item = (String, PathBuf)>) -> Self {
         let system = SYSTEM_LIBRARIES.map(|path| (path.to_owned(), path.into()));
         Self { targets: targets.into_iter().chain(system).collect(), ..Self::default() }
+    }
+
+    /// These mounts and further ones.
+    #[must_use]
+    pub fn with(&self, targets: Vec<(String, PathBuf)>) -> Self {
+        Self::new(self.targets.clone().into_iter().chain(targets))
     }
 
     pub(super) fn real_path(&self, path: &str) -> Option<PathBuf> {

@@ -5,13 +5,16 @@ use std::convert::Infallible;
 use std::process::Command;
 use std::sync::Mutex;
 
+use bytes::Bytes;
 use machine::{Context, DiskContents, Input, Instant, Ticket};
 use nix::errno::Errno;
+use nix::libc;
+use nix::sys::signal::Signal;
 use preload::protocol::{NEVER, Reply, ReplyKind, Request, RequestKind};
 use serde::{Deserialize, Serialize};
 
 use super::child::Child;
-use super::descriptors::Descriptors;
+use super::descriptors::{Descriptors, Object};
 use super::host::Host;
 use super::kernel::{CallError, Kernel, KernelState, Wait};
 use super::memory::Memory;
@@ -133,11 +136,29 @@ impl HostedProcess {
         std::time::Duration::from_nanos(nanos.unwrap_or(0))
     }
 
+    /// Sends a signal, which the process handles with its next input. Does nothing before the first
+    /// input, when the time of delivery would not be reproducible.
+    pub fn signal(&mut self, signal: Signal) {
+        if let Some(deadline_us) = &mut self.threads.deadline_us {
+            os::signal(self.child.control.pid, signal);
+            *deadline_us = self.threads.now_us;
+        }
+    }
+
+    /// Replaces or removes one of [`Host::files`].
+    pub fn set_file(&mut self, path: &str, contents: Option<Bytes>) {
+        match contents {
+            Some(contents) => self.host.files.insert(path.to_owned(), contents),
+            None => self.host.files.remove(path),
+        };
+    }
+
     /// See [`machine::Machine::wake_at`].
     pub fn wake_at(&self) -> Option<Instant> {
         let deadlines = self.threads.blocked.values().map(|call| call.deadline_us);
-        let first = deadlines.chain(self.threads.deadline_us).min().filter(|at| *at != NEVER)?;
-        Some(Instant::from_micros((first - self.clock_offset_us).max(0) as u64))
+        let first = deadlines.chain(self.threads.deadline_us).min().filter(|at| *at != NEVER);
+        let first = first.map(|at| Instant::from_micros((at - self.clock_offset_us).max(0) as u64));
+        self.state.full_until.values().copied().chain(first).min()
     }
 
     /// Delivers an input, and runs the threads until all are blocked.
@@ -157,6 +178,19 @@ impl HostedProcess {
         )
     }
 
+    /// Removes the output that has not been reported yet, because no line break has followed it.
+    pub fn take_unfinished_lines(&mut self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for fd in [libc::STDOUT_FILENO, libc::STDERR_FILENO] {
+            if let Ok(Object::Output { line, .. }) = self.state.descriptors.object(fd)
+                && !line.is_empty()
+            {
+                lines.push(String::from_utf8_lossy(&std::mem::take(line)).into_owned());
+            }
+        }
+        lines
+    }
+
     fn step(
         &mut self,
         input: Input,
@@ -166,6 +200,7 @@ impl HostedProcess {
         let Self { child, affinity, memory, host, state, threads, clock_offset_us } = self;
         affinity.update(child.control.pid);
         threads.now_us = cx.now().as_micros().cast_signed() + *clock_offset_us;
+        state.full_until.retain(|_, until| *until > cx.now());
         let mut kernel = Kernel { state, host, memory, cx, observer };
         match input {
             Input::Booted => kernel.report(Activity::Started),

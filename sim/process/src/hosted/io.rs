@@ -9,6 +9,9 @@ use super::kernel::{CallError, CallResult, Kernel, Wait};
 use super::memory::Buffer;
 use crate::activity::Activity;
 
+/// Tells a drive how long the data of a file will live.
+const F_SET_RW_HINT: i32 = 1_036;
+
 impl Kernel<'_, '_> {
     pub fn would_block<T>(&mut self, fd: Fd) -> CallResult<T> {
         if self.state.descriptors.description(fd)?.is_nonblocking {
@@ -57,7 +60,7 @@ impl Kernel<'_, '_> {
         match self.state.descriptors.object(fd)? {
             _ if length == 0 => {}
             Object::File(_) | Object::Directory { .. } => self.write_file(fd, offset, bytes)?,
-            Object::Socket(_) => self.send(fd, bytes)?,
+            Object::Socket(_) => return self.send(fd, bytes),
             Object::Output { is_error, line } => {
                 let activity = if *is_error { Activity::Logged } else { Activity::Printed };
                 line.extend_from_slice(&bytes);
@@ -92,6 +95,18 @@ impl Kernel<'_, '_> {
         }
         self.memory.write_words(offset, [start + sent])?;
         Ok(sent)
+    }
+
+    /// Reports the last line of each output stream, if it has no line break.
+    pub fn exit(&mut self, code: i32) -> CallResult {
+        for fd in [libc::STDOUT_FILENO, libc::STDERR_FILENO] {
+            if let Ok(Object::Output { line, .. }) = self.state.descriptors.object(fd)
+                && !line.is_empty()
+            {
+                self.write_bytes(fd, Bytes::from_static(b"\n"), None)?;
+            }
+        }
+        Err(CallError::Exited(code))
     }
 
     pub fn close(&mut self, fd: Fd) -> CallResult {
@@ -142,6 +157,7 @@ impl Kernel<'_, '_> {
             }
             // The process has no children, and no other process uses its disk.
             libc::F_GETFD | libc::F_SETFD | libc::F_SETLK | libc::F_SETLKW => Ok(0),
+            F_SET_RW_HINT => Ok(0),
             _ => Err(CallError::Unsupported(format!("calls `fcntl` with command {command}"))),
         }
     }

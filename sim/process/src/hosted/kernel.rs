@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 
 use bytes::{Bytes, BytesMut};
-use machine::{Conn, Context, DiskContents, DiskError, Ticket};
+use machine::{Conn, Context, DiskContents, DiskError, Instant, Ticket};
 use nix::errno::Errno;
 
 use super::descriptors::{Descriptors, Object, ObjectId, Socket, Storage};
@@ -75,6 +75,8 @@ pub struct KernelState {
     pub sockets: BTreeMap<Conn, ObjectId>,
     /// The bytes written during this step. They are sent together, which saves simulation steps.
     pub unsent: BTreeMap<Conn, BytesMut>,
+    /// When each send buffer that a short write has filled has room again.
+    pub full_until: BTreeMap<Conn, Instant>,
     pub mappings: Vec<Mapping>,
     /// What to report when each sync in progress succeeds.
     pub syncs: BTreeMap<Ticket, Activity>,

@@ -31,4 +31,5 @@ mod trace;
 
 pub use host::{FileAttributes, Host, Mounts};
 pub use hosted_process::{HostedProcess, Snapshot, Termination};
+pub use nix::sys::signal::Signal;
 pub use snapshot_file::SnapshotFile;

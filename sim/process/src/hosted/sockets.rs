@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use bytes::Bytes;
-use machine::{CloseReason, Conn, Context, ListenError, Peer};
+use machine::{CloseReason, Conn, Context, Duration, JvmFault, ListenError, Peer};
 use nix::errno::Errno;
 use nix::libc;
 
@@ -15,6 +15,10 @@ use crate::activity::Activity;
 /// Names for the listeners that [`super::Host::listener_names`] does not list.
 const LISTENER_NAMES: [&str; 10] = ["0", "1", "2", "3", "4", "5", "6", "7", "8", "9"];
 const EPHEMERAL_PORTS: std::ops::Range<u16> = 40_000..60_000;
+/// A proxy recognises a protocol by this many bytes of a connection's first write.
+const SHORT_WRITE_BYTES_MIN: usize = 8;
+/// The limits for how long a send buffer stays full after a short write, which are equally likely.
+const FULL_BUFFER_MS_MAX: [u64; 3] = [2, 20, 200];
 
 /// Inputs from the network.
 impl Kernel<'_, '_> {
@@ -207,11 +211,12 @@ impl Kernel<'_, '_> {
 
     pub fn is_send_buffer_full(&self, conn: Conn) -> bool {
         let unsent = self.state.unsent.get(&conn).map_or(0, |bytes| bytes.len());
-        self.cx.queued_bytes(conn) + unsent > Context::<()>::SEND_BUFFER_LIMIT
+        self.state.full_until.contains_key(&conn)
+            || self.cx.queued_bytes(conn) + unsent > Context::<()>::SEND_BUFFER_LIMIT
     }
 
-    /// Accepts all bytes or none.
-    pub fn send(&mut self, fd: Fd, bytes: Bytes) -> CallResult<()> {
+    /// Returns the number of bytes accepted, which is all of them unless short writes are enabled.
+    pub fn send(&mut self, fd: Fd, bytes: Bytes) -> CallResult {
         let socket = self.state.descriptors.socket(fd)?;
         let conn = socket.conn.ok_or(Errno::EPIPE)?;
         match socket.state {
@@ -223,9 +228,38 @@ impl Kernel<'_, '_> {
         if self.is_send_buffer_full(conn) {
             return self.would_block(fd);
         }
-        self.state.unsent.entry(conn).or_default().extend_from_slice(&bytes);
-        self.report(Activity::Sent { conn, bytes });
-        Ok(())
+
+        // Linux completes the write of a blocking socket before it returns.
+        let may_be_short = self.cx.has_fault(JvmFault::ShortWrites)
+            && self.state.descriptors.description(fd)?.is_nonblocking;
+        let accepted =
+            if may_be_short { self.shorten_write(conn, bytes.len()) } else { bytes.len() };
+        self.state.unsent.entry(conn).or_default().extend_from_slice(&bytes[..accepted]);
+
+        // Observers compare a message with the state of its sender, so they see bytes when they
+        // are first offered. A larger send buffer would have accepted them at that time.
+        let socket = self.state.descriptors.socket(fd)?;
+        let reported = socket.rejected_bytes;
+        socket.rejected_bytes = reported.max(bytes.len()) - accepted;
+        if reported < bytes.len() {
+            self.report(Activity::Sent { conn, bytes: bytes.slice(reported..) });
+        }
+        Ok(accepted as i64)
+    }
+
+    /// In one of four writes, the send buffer fills up part of the way, and stays full for a while.
+    /// Returns how many of the `length` bytes fit.
+    fn shorten_write(&mut self, conn: Conn, length: usize) -> usize {
+        let rng = self.cx.rng("short writes");
+        if length <= SHORT_WRITE_BYTES_MIN || !rng.random_ratio(1, 4) {
+            return length;
+        }
+        let accepted = rng.between(SHORT_WRITE_BYTES_MIN as u64, length as u64 - 1);
+        let limit = *rng.choose(&FULL_BUFFER_MS_MAX).expect("the array is not empty");
+        let full_for = Duration::from_millis(rng.between(1, limit));
+        self.state.full_until.insert(conn, self.cx.now() + full_for);
+        self.cx.note_injection(JvmFault::ShortWrites);
+        accepted as usize
     }
 
     /// The simulated network has no half-open connections, so this closes both directions.

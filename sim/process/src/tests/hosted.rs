@@ -198,6 +198,7 @@ fn the_real_host_is_hidden_and_an_unsupported_call_ends_the_process() {
         "library write Read-only file system",
         "path 0",
         "user 1000",
+        "fork Function not implemented",
     ];
     assert_eq!(run(&mut world, 100), expected);
     assert_eq!(world.exit_of(node), Some((0, r#"Escaped("starts another program")"#)));

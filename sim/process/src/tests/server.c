@@ -104,7 +104,8 @@ static void probe(const char *program) {
     show("library write", open("/usr/lib/new", O_WRONLY | O_CREAT, 0600));
     show("path", getenv("PATH") != NULL);
     show("user", getuid());
-    fork();
+    show("fork", fork());
+    execl("/bin/true", "true", (char *)NULL);
 }
 
 static void *echo_input(void *unused) {

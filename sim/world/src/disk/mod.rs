@@ -28,7 +28,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use machine::{
-    DiskAccess, DiskContents, DiskError, Input, Rng, RngKey, SortedMap, Ticket, parent_dir,
+    DiskAccess, DiskError, Input, Rng, RngKey, SortedMap, Ticket, parent_dir, path_below,
 };
 
 pub(crate) use self::chunked_bytes::RecentChunks;
@@ -51,9 +51,11 @@ const READ_AHEAD_MICROS: u64 = 1_000;
 /// overlap.
 const UNSTORED_BACKLOG_MICROS: u64 = 50_000;
 
-/// The disk of one node. It outlives the node's processes.
+/// One disk of a node. It outlives the node's processes.
 pub(crate) struct SimDisk {
     node: u32,
+    /// Identifies the disk within its node.
+    number: u32,
     files: SortedMap<FileId, Box<File>>,
     /// Shared by all disks in the simulation.
     pub(crate) recent_chunks: RecentChunks,
@@ -89,7 +91,7 @@ pub(crate) struct SimDisk {
     last_request: u32,
     latency_rng: Rng,
     /// Determines which data is damaged by power loss and bit rot.
-    damage_rng: Rng,
+    pub(crate) damage_rng: Rng,
     /// The incarnation of the node's current or most recent process.
     incarnation: u64,
     last_ticket: u64,
@@ -131,6 +133,7 @@ impl SimDisk {
         let rng = |purpose| Rng::for_key(seed, name, 0, RngKey { component: 0, purpose });
         Self {
             node,
+            number: 0,
             files: SortedMap::new(),
             recent_chunks: RecentChunks::default(),
             last_read: RefCell::default(),
@@ -163,9 +166,29 @@ impl SimDisk {
         }
     }
 
+    /// Another disk of the same node, speed and size, which is empty and has no faults.
+    pub(crate) fn sibling(&self, seed: u64, name: &str, number: u32) -> Self {
+        let mut disk = Self::new(seed, self.node, name);
+        disk.number = number;
+        disk.hardware = self.hardware;
+        disk.recent_chunks = self.recent_chunks.clone();
+        disk.space.size = self.space.size;
+        disk
+    }
+
+    /// Creates a durable directory, regardless of faults.
+    pub(crate) fn create_mount_point(&mut self, directory: &str) {
+        let number = self.next_change();
+        self.directory.create_dir(number, directory);
+        self.commit_directory(number, |op| {
+            matches!(op, DirectoryOp::MakeDir { path } if path_below(directory, path).is_some())
+        });
+    }
+
     pub(crate) fn start_process(&mut self, incarnation: u64) {
         self.incarnation = incarnation;
-        self.last_ticket = 0;
+        // Tickets are unique across the disks of a node.
+        self.last_ticket = u64::from(self.number) << 48;
         if self.hardware.disk_speed != 0 {
             self.unread = self.files.keys().map(|id| (*id, None)).collect();
         }
@@ -369,7 +392,7 @@ impl SimDisk {
     fn block_until(&mut self, ready_at: u64, queue: &mut Queue) -> Result<(), DiskError> {
         let ticket = self.next_ticket();
         let request = self.add_request(ticket, SyncTarget::Read, queue);
-        queue.push(ready_at, QueuedEvent::SyncDone { node: self.node, request });
+        queue.push(ready_at, self.completion_of(request));
         Err(DiskError::WouldBlock(ticket))
     }
 
@@ -549,6 +572,10 @@ impl SimDisk {
 
 /// Syncs in progress.
 impl SimDisk {
+    fn completion_of(&self, request: u32) -> QueuedEvent {
+        QueuedEvent::SyncDone { node: self.node, disk: self.number, request }
+    }
+
     fn schedule_sync(&mut self, request: u32, queue: &mut Queue) {
         let latency = self.latency_rng.between(self.sync_latency_min, self.sync_latency_max);
         let written_at = match self.sync_requests[&request].target {
@@ -560,8 +587,7 @@ impl SimDisk {
             _ => queue.now(),
         };
         let delay = self.slow.as_ref().map_or(0, |slow| slow.latency_of(DiskAccess::Write));
-        queue
-            .push(written_at + latency + delay, QueuedEvent::SyncDone { node: self.node, request });
+        queue.push(written_at + latency + delay, self.completion_of(request));
     }
 
     /// Completes a sync unless the disk is stalled. If the requesting process is still running,
@@ -645,7 +671,7 @@ impl SimDisk {
                     // Complete pending requests now. Their originally scheduled events will find no
                     // request.
                     for &request in self.sync_requests.keys() {
-                        queue.push(queue.now(), QueuedEvent::SyncDone { node: self.node, request });
+                        queue.push(queue.now(), self.completion_of(request));
                     }
                 }
             }
@@ -703,24 +729,6 @@ impl SimDisk {
     }
 }
 
-impl DiskContents for SimDisk {
-    fn file_len(&self, path: &str) -> Option<u64> {
-        self.len(path).ok()
-    }
-
-    fn bytes(&self, path: &str, offset: u64, length: usize) -> Option<Bytes> {
-        self.read(path, offset, length).ok()
-    }
-
-    fn is_dir(&self, path: &str) -> bool {
-        self.directory.has_dir(path)
-    }
-
-    fn entries(&self, path: &str) -> Vec<String> {
-        self.directory.list(path).unwrap_or_default()
-    }
-}
-
 /// Read-only queries for observers.
 impl SimDisk {
     /// Whether [`Self::apply`] would change anything.
@@ -748,6 +756,10 @@ impl SimDisk {
             DiskFault::LoseRenames(on) => self.lose_renames != *on,
             DiskFault::TornTail(on) => self.torn_tail != *on,
         }
+    }
+
+    pub(crate) fn is_dir(&self, path: &str) -> bool {
+        self.directory.has_dir(path)
     }
 
     /// The length of the file's prefix that is guaranteed to survive power loss.

@@ -279,6 +279,25 @@ fn a_wiped_disk_is_empty() {
 }
 
 #[test]
+fn a_mounted_disk_fails_and_is_wiped_alone() {
+    for (directory, is_affected) in [("/d", true), ("/d2", false)] {
+        let mut test = TestWorld::new(1, []);
+        let host = test.world.add_host(world::HostSpec::simple("a"));
+        let node = test.world.add_node("a", host, |_| writer());
+        test.nodes.push(node);
+        test.world.mount_disk(node, "/d");
+        test.world.mount_disk(node, "/d2");
+        let fault = DiskFault::FailWrites;
+        test.apply(Fault::Boot { node }).run(ms(50));
+        test.apply(Fault::DiskAt { node, directory: directory.into(), fault }).run(ms(150));
+        assert_eq!(test.node(0).disk[2].is_err(), is_affected);
+        assert_eq!(durable(&test, "/d/log"), Some(100));
+        test.kill(0).apply(Fault::WipeAt { node, directory: directory.into() });
+        assert_eq!(names(&test).is_empty(), is_affected);
+    }
+}
+
+#[test]
 fn a_stalled_disk_blocks_calls_and_holds_syncs() {
     let mut test = TestWorld::new(1, [writer]);
     disk(test.run(ms(1)), DiskFault::Stall).run(ms(500));

@@ -5,8 +5,10 @@ use std::fmt;
 
 use apache::{CAN_BREAK_LINKS, LARGE_SEGMENTS_SINCE};
 use cluster::{Cluster, Version};
+use report::not_simulated::NotSimulated;
 use scenario::action::ActionKind;
 use scenario::admin::{AdminAction, AdminToolCommand};
+use scenario::client_properties::PLUG_IN_PROPERTIES;
 use scenario::cluster_query::{GroupMetric, NodeState, ProducerMetric};
 use scenario::condition::{ClientMetric, Condition, NumericExpr, PartitionMetric, Predicate};
 use scenario::node_change::NodeChange;
@@ -49,6 +51,20 @@ pub fn blockers(plan: &Plan, cluster: &Cluster) -> Vec<Unreproducible> {
     if !plan.features.is_empty() {
         add("`features`", "they need `rehearsal run --engine apache`");
     }
+    for limit in &plan.not_simulated {
+        let settings = match limit {
+            NotSimulated::ApacheSettings { settings }
+            | NotSimulated::UnknownSettings { settings } => Vec::from_iter(settings),
+            NotSimulated::JavaClientProperties { properties } => properties
+                .iter()
+                .filter(|name| PLUG_IN_PROPERTIES.contains(&name.as_str()))
+                .collect(),
+            _ => Vec::new(),
+        };
+        for setting in settings {
+            add(&format!("`{setting}`"), "it needs `rehearsal run --engine apache`");
+        }
+    }
     if !plan.is_faithful() {
         add(
             "mechanism overrides and injected bugs",
@@ -85,6 +101,9 @@ pub fn blockers(plan: &Plan, cluster: &Cluster) -> Vec<Unreproducible> {
 
     if plan.application.is_some() {
         add("the application", "it only runs against the simulated cluster");
+    }
+    for client in &plan.java_clients {
+        add(&format!("client `{}`", client.id), "a `java` client needs `--engine apache`");
     }
     for guest in &plan.guests {
         add(&format!("guest `{guest}`"), "guest programs run only inside a simulated test");
@@ -161,7 +180,10 @@ fn skip_unsupported_actions(
     for step in &mut plan.steps {
         let of_targets = selector_problem(&step.action.targets);
         let of_peers = step.action.peers.as_ref().and_then(selector_problem);
-        let of_action = action_problem(&step.action.kind, cluster, version);
+        let of_action = match step.action.directory {
+            Some(_) => Some("a fault of one `directory` needs `--engine apache`"),
+            None => action_problem(&step.action.kind, cluster, version),
+        };
         let of_change = step.action.change.as_deref().and_then(change_problem);
         let Some(why) = of_action.or(of_targets).or(of_peers).or(of_change) else { continue };
 
@@ -285,6 +307,7 @@ fn action_problem(kind: &ActionKind, cluster: &Cluster, version: Version) -> Opt
     use ActionKind::*;
     match kind {
         Nothing | Roll(_) | ZooKeeperShell(_) => None,
+        RunTool(_) => Some("`run-tool` needs `--engine apache`"),
         ActionKind::Request { .. } => Some("requests from real clients are not intercepted"),
         Kill | Stop | Start | Restart | Pause | Resume | Wipe | AddMembers { .. } => None,
         Partition { .. } | Heal | HealAll | Isolate | Reconnect | Latency { .. } => {
@@ -302,6 +325,7 @@ fn action_problem(kind: &ActionKind, cluster: &Cluster, version: Version) -> Opt
             Some("real links support only partitions and latency")
         }
         Disk(_) => Some("disk faults cannot be injected into real nodes"),
+        Jvm { .. } => Some("it needs `--engine apache`"),
         ClockJump { .. } | ClockDrift { .. } => Some("real nodes use this machine's clock"),
 
         SetRate { .. } => Some("real producers keep their initial rate"),

@@ -220,6 +220,7 @@ impl SourceCluster {
             kraft_mechanisms: section.kraft_mechanisms.clone(),
             kafka_mechanisms: section.kafka_mechanisms.clone(),
             features: section.features.clone(),
+            jars: section.jars.clone(),
             hardware: HardwareOverrides {
                 zookeeper_start_time: section.hardware.zookeeper_start_time,
                 broker_start_time: section.hardware.broker_start_time,

@@ -133,6 +133,7 @@ pub struct ClientActivity {
     pub last_fault_at: Option<Instant>,
     /// Whether there are guests, whose waits are not observed.
     pub has_guests: bool,
+    pub has_java_clients: bool,
 }
 
 impl ClientActivity {
@@ -142,6 +143,9 @@ impl ClientActivity {
             return Some(
                 "the outages of guests are not observed; time their calls instead".to_owned(),
             );
+        }
+        if self.has_java_clients {
+            return Some("the outages of `java` clients are not observed".to_owned());
         }
         for (client, period) in &self.absences {
             if length(*period, end) > limit {

@@ -9,21 +9,30 @@ use scenario::plan::Plan;
 
 use crate::{ExpectationResults, UnmetExpectation};
 
-/// `has_committed_records` is set if a user topic has had a committed record from any producer.
+/// What is known about records beyond the accounts of the built-in clients.
+#[derive(Clone, Copy, Debug)]
+pub struct RecordActivity {
+    /// Whether a user topic has had a committed record from any producer.
+    pub has_committed_records: bool,
+    /// Whether a `java` client, a tool or a plug-in has sent records.
+    pub has_program_records: bool,
+    pub has_acks_zero_program_records: bool,
+}
+
 pub fn evaluate(
     plan: &Plan,
     impact: &Impact,
     clients: &[ClientSummary],
-    has_committed_records: bool,
+    activity: RecordActivity,
     end: Instant,
     results: &mut ExpectationResults,
 ) {
     if plan.expectations.denies_data_loss {
-        let is_untested = has_only_empty_topics(plan, clients, has_committed_records);
-        evaluate_data_loss(impact, is_untested, end, results);
+        let is_untested = has_only_empty_topics(plan, clients, activity);
+        evaluate_data_loss(impact, activity, is_untested, end, results);
     }
     if plan.expectations.denies_duplicates {
-        evaluate_duplicates(plan, impact, clients, end, results);
+        evaluate_duplicates(plan, impact, clients, activity, end, results);
     }
 }
 
@@ -32,13 +41,10 @@ fn has_records(clients: &[ClientSummary]) -> bool {
 }
 
 /// Whether there are topics or guests, but certainly no records that could be lost.
-fn has_only_empty_topics(
-    plan: &Plan,
-    clients: &[ClientSummary],
-    has_committed_records: bool,
-) -> bool {
-    let has_guests = !plan.guests.is_empty();
-    let has_other_writers = plan.application.is_some() || has_guests && has_committed_records;
+fn has_only_empty_topics(plan: &Plan, clients: &[ClientSummary], activity: RecordActivity) -> bool {
+    let has_guests = plan.has_custom_clients() || activity.has_program_records;
+    let has_other_writers =
+        plan.application.is_some() || has_guests && activity.has_committed_records;
     (has_guests || !plan.topics.is_empty())
         && plan.topics.iter().all(|topic| topic.sizes.is_empty())
         && !has_other_writers
@@ -47,6 +53,7 @@ fn has_only_empty_topics(
 
 fn evaluate_data_loss(
     impact: &Impact,
+    activity: RecordActivity,
     is_untested: bool,
     end: Instant,
     results: &mut ExpectationResults,
@@ -78,6 +85,10 @@ fn evaluate_data_loss(
     match (losses.first(), impact.unknown_loss_text()) {
         (Some((_, message)), _) => results.add(kind, text, Violated, &message.to_string()),
         (None, Some(why)) => results.add(kind, text, NotEvaluated, &why),
+        (None, None) if activity.has_acks_zero_program_records => {
+            let why = "a program, tool or plug-in used acks=0, and such losses are not observed";
+            results.add(kind, text, NotEvaluated, why);
+        }
         (None, None) if is_untested => {
             results.add(kind, text, NotEvaluated, "no client produced a record");
         }
@@ -93,6 +104,7 @@ fn evaluate_duplicates(
     plan: &Plan,
     impact: &Impact,
     clients: &[ClientSummary],
+    activity: RecordActivity,
     end: Instant,
     results: &mut ExpectationResults,
 ) {
@@ -107,6 +119,12 @@ fn evaluate_duplicates(
         results.add_violated(kind, text, end, why);
     } else if !plan.guests.is_empty() {
         let why = "the duplicates of guests are not observed; count them in a `final_check`";
+        results.add(kind, text, NotEvaluated, why);
+    } else if activity.has_program_records {
+        let why = "a program, tool or plug-in sent records, whose duplicates are not observed";
+        results.add(kind, text, NotEvaluated, why);
+    } else if !plan.java_clients.is_empty() {
+        let why = "redeliveries to `java` clients are not observed; count them in a program";
         results.add(kind, text, NotEvaluated, why);
     } else if has_records(clients) {
         results.add(kind, text, Held, "no record was duplicated");

@@ -13,6 +13,7 @@ mod logs;
 mod members;
 mod operations;
 mod pipelines;
+mod programs;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -23,7 +24,7 @@ use std::sync::Arc;
 use kafka_client::Command;
 use kafka_client::cluster_contents::ClusterContents;
 use kafka_client::event::KafkaClientEvent;
-use kafka_wire::id::{BrokerId, TopicPartition, TransactionResult};
+use kafka_wire::id::{BrokerId, ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use machine::{Duration, Instant, SortedMap};
 
 pub use finding::{Finding, FindingSubject, Guarantee};
@@ -32,6 +33,8 @@ use logs::ProducedLogs;
 use members::Members;
 use operations::{OperationId, Operations};
 use pipelines::Pipelines;
+pub use programs::{ProgramEvent, SentRecord};
+use settings::SHARE_GROUP_STATE;
 pub use settings::ServerProperties;
 use topics::Topics;
 
@@ -53,6 +56,8 @@ pub struct KafkaModel {
     members: Members,
     pipelines: Pipelines,
     processes: SortedMap<ClientId, InFlightOperations>,
+    /// The open transactions of programs.
+    program_transactions: SortedMap<ProducerIdAndEpoch, OperationId>,
 }
 
 /// The in-flight operations of a client's running process.
@@ -121,7 +126,7 @@ impl KafkaModel {
         event: &KafkaClientEvent,
     ) -> Vec<Finding> {
         use KafkaClientEvent::*;
-        let Self { operations, topics, logs, groups, members, pipelines, processes } = self;
+        let Self { operations, topics, logs, groups, members, pipelines, processes, .. } = self;
         let findings = members.observe(now, client, event);
         let process = processes.entry(client).or_default();
 
@@ -222,6 +227,9 @@ impl KafkaModel {
         let read = operations.read_at(started_at);
         let mut findings = topics.compare(contents, read);
         for (partition, fetched) in &contents.logs {
+            if *partition.topic == *SHARE_GROUP_STATE {
+                continue;
+            }
             let rules = topics.log_rules(&partition.topic, read);
             findings.extend(logs.compare(partition, fetched, &rules, contents.wall_ms, read));
         }

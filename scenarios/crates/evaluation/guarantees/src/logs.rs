@@ -23,6 +23,8 @@ const ACKS_ALL: i16 = -1;
 pub struct ProducedLogs {
     /// The batches for each partition, in the order in which they were first sent.
     batches: SortedMap<TopicPartition, Vec<SentBatch>>,
+    /// The highest offset in a DeleteRecords request for each partition.
+    deleted_before: SortedMap<TopicPartition, Offset>,
 }
 
 #[derive(Debug)]
@@ -91,6 +93,11 @@ impl ProducedLogs {
             .expect("the batch was produced")
     }
 
+    pub fn deleted(&mut self, partition: &TopicPartition, before: Offset) {
+        let highest = self.deleted_before.entry(partition.clone()).or_insert(before);
+        *highest = before.max(*highest);
+    }
+
     pub fn retried(&mut self, partition: &TopicPartition, client: ClientId, number: u64) {
         self.find(partition, client, number).attempts += 1;
     }
@@ -125,7 +132,8 @@ impl ProducedLogs {
         read: ReadView<'_>,
     ) -> Vec<Finding> {
         let sent = self.batches.get(partition).map_or(&[][..], Vec::as_slice);
-        let log = LogComparison { partition, sent, fetched, rules, wall_ms, read };
+        let deleted_before = self.deleted_before.get(partition).copied().unwrap_or(Offset::ZERO);
+        let log = LogComparison { partition, sent, deleted_before, fetched, rules, wall_ms, read };
         let mut findings = Vec::from_iter(log.wrong_offsets().or_else(|| log.unexpected_batch()));
 
         // After a deletion, it is unknown which incarnation of the topic an acknowledged offset
@@ -152,6 +160,7 @@ impl ProducedLogs {
 struct LogComparison<'a> {
     partition: &'a TopicPartition,
     sent: &'a [SentBatch],
+    deleted_before: Offset,
     fetched: &'a FetchedLog,
     rules: &'a LogRules,
     wall_ms: i64,
@@ -355,6 +364,9 @@ impl LogComparison<'_> {
 
     fn missing_batch(&self, batch: &SentBatch) -> Option<Finding> {
         if batch.base < self.fetched.start {
+            if batch.base < self.deleted_before {
+                return None;
+            }
             let Some(retention_ms) = self.rules.retention_ms else {
                 let what = message!(
                     "deleted-without-retention",

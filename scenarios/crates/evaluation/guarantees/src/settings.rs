@@ -4,6 +4,9 @@
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::SortedMap;
 
+/// An internal topic that only real brokers have. They write it without requests (KIP-932).
+pub(crate) const SHARE_GROUP_STATE: &str = "__share_group_state";
+
 const MINUTE_MS: i64 = 60_000;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
 /// The default `log.retention.hours`.
@@ -39,6 +42,7 @@ impl ServerProperties {
         match topic {
             CONSUMER_OFFSETS => self.numbers("offsets.topic.num.partitions", "50"),
             TRANSACTION_STATE => self.numbers("transaction.state.log.num.partitions", "50"),
+            SHARE_GROUP_STATE => self.numbers("share.coordinator.state.topic.num.partitions", "50"),
             _ => self.numbers("num.partitions", "1"),
         }
     }
@@ -47,6 +51,9 @@ impl ServerProperties {
         match topic {
             CONSUMER_OFFSETS => self.numbers("offsets.topic.replication.factor", "3"),
             TRANSACTION_STATE => self.numbers("transaction.state.log.replication.factor", "3"),
+            SHARE_GROUP_STATE => {
+                self.numbers("share.coordinator.state.topic.replication.factor", "3")
+            }
             _ => self.numbers("default.replication.factor", "1"),
         }
     }

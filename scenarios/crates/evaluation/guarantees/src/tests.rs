@@ -13,7 +13,7 @@ use kafka_wire::id::{BrokerId, Offset, ProducerIdAndEpoch, TopicPartition, Trans
 use kafka_wire::record_batch::{Record, RecordBatchHeader, build_batch};
 use machine::{Duration, Instant, SortedMap};
 
-use crate::{ClientId, KafkaModel, ServerProperties};
+use crate::{ClientId, KafkaModel, ProgramEvent, SentRecord, ServerProperties};
 
 const TOOL: ClientId = ClientId(0);
 const CLIENT: ClientId = ClientId(1);
@@ -536,4 +536,34 @@ fn only_a_member_that_shares_its_instance_id_may_be_fenced() {
             KafkaClientEvent::GroupRequestRejected { group, is_commit: false, code, by: None };
         assert_eq!(fixture.observe(CLIENT, &rejected).contains("FENCED_INSTANCE_ID"), is_found);
     }
+}
+
+#[test]
+fn the_committed_record_of_a_program_stays_until_its_deletion_is_requested() {
+    let mut fixture = Fixture::new(&[]);
+    // The built-in client's copy is never acknowledged, so only the program's is owed.
+    let offset = fixture.send(None, Some("a"));
+    let bytes = build_batch(&[Record { timestamp: 0, key: None, value: Some("a".into()) }]);
+    let producer = ProducerIdAndEpoch { id: 7, epoch: 0 };
+    let record =
+        SentRecord { partition: partition(), number: 1, acks: -1, transaction: Some(producer) };
+    for event in [
+        ProgramEvent::Sent(record.clone(), bytes),
+        ProgramEvent::Acknowledged { record, offset },
+        ProgramEvent::CommitRequested(producer),
+        ProgramEvent::TransactionEnded(producer, TransactionResult::Commit),
+    ] {
+        fixture.model.observe_program(fixture.now, &event);
+    }
+    fixture.assert_accepted();
+
+    fixture.log().batches[0].visibility = Visibility::Aborted;
+    fixture.assert_finds("is aborted, but its producer's commit succeeded");
+
+    fixture.log().batches.clear();
+    fixture.log().start = Offset(1);
+    fixture.assert_finds("was acknowledged with acks=all, but is deleted");
+    let deletion = ProgramEvent::RecordsDeleted(partition(), Offset(1));
+    fixture.model.observe_program(fixture.now, &deletion);
+    fixture.assert_accepted();
 }

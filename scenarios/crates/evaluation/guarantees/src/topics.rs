@@ -13,7 +13,7 @@ use machine::{Instant, SortedMap, SortedSet};
 
 use crate::finding::{Finding, FindingSubject, Guarantee};
 use crate::operations::{OperationId, Operations, ReadView, Register};
-use crate::settings::ServerProperties;
+use crate::settings::{SHARE_GROUP_STATE, ServerProperties};
 
 #[derive(Debug, Default)]
 pub struct Topics {
@@ -30,6 +30,8 @@ struct RequestedTopic {
     is_used: bool,
     /// Whether the reassignment tool has written its own throttled replica lists.
     has_throttles_of_tool: bool,
+    /// See [`crate::ProgramEvent::ConfigsReset`].
+    has_reset_configs: bool,
     partition_counts: Register<usize>,
     /// Reassignment requests, keyed by partition. `None` is a cancellation.
     reassignments: SortedMap<i32, Register<Option<Vec<BrokerId>>>>,
@@ -80,6 +82,28 @@ impl Topics {
         self.entry(topic).is_used = true;
     }
 
+    pub fn configs_reset(&mut self, topic: &str) {
+        self.entry(topic).has_reset_configs = true;
+    }
+
+    /// Unlike a step, a program may ask for the brokers' defaults, with -1 (KIP-464).
+    pub fn program_command_sent(&mut self, command: &Command, operation: OperationId) {
+        match command {
+            Command::CreateTopic { topic, partitions, replication_factor, assignment, config }
+                if assignment.is_empty() =>
+            {
+                for mut new in self.automatic_creations(topic) {
+                    new.partitions = usize::try_from(*partitions).unwrap_or(new.partitions);
+                    new.replication_factor =
+                        usize::try_from(*replication_factor).unwrap_or(new.replication_factor);
+                    new.configs = config.clone();
+                    self.entry(topic).creations.write(operation, Some(new));
+                }
+            }
+            _ => self.command_sent(command, operation),
+        }
+    }
+
     pub fn command_sent(&mut self, command: &Command, operation: OperationId) {
         match command {
             Command::CreateTopic { topic, partitions, replication_factor, assignment, config } => {
@@ -126,8 +150,9 @@ impl Topics {
             std::sync::LazyLock::new(RequestedTopic::default);
         let requested = self.topics.get(name).unwrap_or(&UNKNOWN);
         let may_be_deleted = requested.creations.values().any(Option::is_none);
-        let is_automatic =
-            is_internal(name) || requested.is_used && self.properties.creates_topics();
+        let is_automatic = is_internal(name)
+            || **name == *SHARE_GROUP_STATE
+            || requested.is_used && self.properties.creates_topics();
 
         let mut creations = requested.creations.writes();
         let origins = match creations.find(|(operation, _)| read.has_succeeded(*operation)) {
@@ -180,6 +205,9 @@ impl Topics {
                 Some(value) => all.push(value.clone()),
                 None => all.extend(self.properties.topic_defaults(key)),
             }
+        }
+        if topic.requested.has_reset_configs {
+            all.extend(self.properties.topic_defaults(key));
         }
         if let Some(changes) = topic.requested.configs.get(key) {
             all.extend(changes.values().cloned());
@@ -554,6 +582,7 @@ impl ExpectedTopic<'_> {
             let possible = self.possible(changes, initial);
             if may_be_initial && may_be_default
                 || self.requested.has_throttles_of_tool && key.ends_with(".throttled.replicas")
+                || self.requested.has_reset_configs
                 || self.may_be_overwritten(changes)
                 || possible.iter().any(|candidate| is_same_value(candidate, value))
             {

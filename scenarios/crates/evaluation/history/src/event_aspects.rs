@@ -9,6 +9,7 @@ use report::timeline::Aspect;
 use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
 
 use crate::node_event::NodeEvent;
+use crate::real_event::RealEvent;
 
 impl NodeEvent {
     /// The type of the event; `None` if only the full timeline shows it.
@@ -22,6 +23,7 @@ impl NodeEvent {
             Self::Broker(BrokerEvent::Raft(event)) => raft_aspect(event),
             Self::Broker(event) => broker_aspect(event),
             Self::KafkaClient(event) => client_aspect(event),
+            Self::Real(RealEvent::LogDirFailed { .. }) => Some(Aspect::Error),
             _ => None,
         }
     }

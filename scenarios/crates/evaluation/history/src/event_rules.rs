@@ -9,6 +9,7 @@ use locales::{Phrase, phrase};
 use zookeeper::event::{ClientCnxnEvent, QuorumPeerEvent};
 
 use crate::node_event::NodeEvent;
+use crate::real_event::RealEvent;
 
 impl NodeEvent {
     /// Explains why this event happens, in the terms of the Kafka or ZooKeeper documentation.
@@ -22,6 +23,9 @@ impl NodeEvent {
             Self::Broker(BrokerEvent::Raft(event)) => raft_rule(event),
             Self::Broker(event) => broker_rule(event),
             Self::KafkaClient(event) => client_rule(event),
+            Self::Real(RealEvent::LogDirFailed { error, .. }) => {
+                broker_rule(&BrokerEvent::LogDirFailed(*error))
+            }
             Self::Guest(_) | Self::Proxy(_) | Self::Real(_) => None,
         }
     }

@@ -1,6 +1,6 @@
 //! Records every fault in a run as a time interval on a node, with its kind and magnitude.
 
-use machine::{Duration, Instant};
+use machine::{Duration, Instant, JvmFault, SortedMap};
 use world::{ClockFault, ConnectionFilter, DiskFault, Fault, HostId, NodeId};
 
 /// A kind of fault on a node.
@@ -27,6 +27,7 @@ pub enum FaultKind {
     SyncLatency(Duration),
     /// The time the node takes to handle each input, assuming a kilobyte of data.
     ServiceTime(Duration),
+    Jvm(JvmFault),
     /// The node's disk ignores syncs, so they make nothing durable.
     IgnoredSyncs,
     /// The node's wall clock jumped forwards by this many microseconds.
@@ -53,6 +54,8 @@ pub struct Faults {
     active: Vec<FaultInterval>,
     ended: Vec<FaultInterval>,
     disk_errors: Vec<DiskErrors>,
+    /// The sync latencies that faults have set, for one directory's disk or for all of a node.
+    sync_latencies: SortedMap<(NodeId, Option<String>), Duration>,
     /// When faults held up the requests of clients.
     request_faults: Vec<std::ops::Range<Instant>>,
 }
@@ -61,6 +64,8 @@ pub struct Faults {
 #[derive(Clone, Debug)]
 struct DiskErrors {
     node: NodeId,
+    /// `None` for all disks of the node.
+    directory: Option<String>,
     /// The action that ends the interval, or `None` if only wiping the disk does.
     ended_by: Option<DiskFault>,
     /// The end time, or [`Instant::NEVER`] while the fault is active.
@@ -157,10 +162,11 @@ impl Faults {
                 self.end_on(now, from, |kind| kind == Filtered(to, filter));
             }
             Fault::Disk { node, fault: DiskFault::SyncLatency { high, .. } } => {
-                self.end(now, node, |kind| matches!(kind, SyncLatency(_)));
-                if high > DEFAULT_SYNC_LATENCY.1 {
-                    self.begin(now, node, SyncLatency(high));
-                }
+                self.sync_latencies.retain(|(on, _), _| *on != node);
+                self.set_sync_latency(now, node, None, high);
+            }
+            Fault::DiskAt { node, ref directory, fault: DiskFault::SyncLatency { high, .. } } => {
+                self.set_sync_latency(now, node, Some(directory.clone()), high);
             }
             Fault::Disk { node, fault: DiskFault::LyingSync(true) } => {
                 self.begin(now, node, IgnoredSyncs);
@@ -175,6 +181,10 @@ impl Faults {
                 if time > Duration::ZERO {
                     self.begin(now, node, ServiceTime(time));
                 }
+            }
+            Fault::Jvm { node, fault, is_on: true } => self.begin(now, node, Jvm(fault)),
+            Fault::Jvm { node, fault, is_on: false } => {
+                self.end(now, node, |kind| kind == Jvm(fault));
             }
             Fault::Clock { node, change: ClockFault::Step { micros } } => {
                 self.ended.push(FaultInterval {
@@ -192,18 +202,43 @@ impl Faults {
             }
             // Disk health is queried from the simulator, and lost data is tracked separately for
             // each log.
-            Fault::Disk { .. } | Fault::Wipe { .. } | Fault::CorruptPacket { .. } => {}
+            Fault::Disk { .. }
+            | Fault::DiskAt { .. }
+            | Fault::Wipe { .. }
+            | Fault::WipeAt { .. }
+            | Fault::CorruptPacket { .. } => {}
+        }
+    }
+
+    /// A node counts as being as slow as its slowest disk.
+    fn set_sync_latency(
+        &mut self,
+        now: Instant,
+        node: NodeId,
+        directory: Option<String>,
+        high: Duration,
+    ) {
+        self.sync_latencies.insert((node, directory), high);
+        let of_node = self.sync_latencies.iter().filter(|((on, _), _)| *on == node);
+        let highest = of_node.map(|(_, latency)| *latency).max().unwrap_or(high);
+        self.end(now, node, |kind| matches!(kind, FaultKind::SyncLatency(_)));
+        if highest > DEFAULT_SYNC_LATENCY.1 {
+            self.begin(now, node, FaultKind::SyncLatency(highest));
         }
     }
 
     fn note_disk_errors(&mut self, now: Instant, fault: &Fault) {
-        let (node, fault) = match fault {
-            Fault::Disk { node, fault } => (*node, Some(fault)),
-            Fault::Wipe { node } => (*node, None),
+        let (node, directory, fault) = match fault {
+            Fault::Disk { node, fault } => (*node, None, Some(fault)),
+            Fault::DiskAt { node, directory, fault } => {
+                (*node, Some(directory.clone()), Some(fault))
+            }
+            Fault::Wipe { node } => (*node, None, None),
             _ => return,
         };
         for errors in self.disk_errors.iter_mut().filter(|errors| errors.node == node) {
-            if errors.ended_by.as_ref() == fault {
+            let is_covered = directory.is_none() || errors.directory == directory;
+            if is_covered && errors.ended_by.as_ref() == fault {
                 errors.to = errors.to.min(now);
             }
         }
@@ -213,7 +248,7 @@ impl Faults {
             Some(DiskFault::BitRot { .. }) => None,
             _ => return,
         };
-        self.disk_errors.push(DiskErrors { node, ended_by, to: Instant::NEVER });
+        self.disk_errors.push(DiskErrors { node, directory, ended_by, to: Instant::NEVER });
     }
 
     /// Records that requests fail or are delayed from `now` on, for `duration`.
@@ -231,7 +266,7 @@ impl Faults {
 
     /// Records that the node's own data has filled its disk.
     pub fn disk_filled(&mut self, now: Instant, node: NodeId) {
-        self.disk_errors.push(DiskErrors { node, ended_by: None, to: now });
+        self.disk_errors.push(DiskErrors { node, directory: None, ended_by: None, to: now });
     }
 
     /// Whether the node's disk has been full, failing or corrupt at any time since `since`.

@@ -42,6 +42,7 @@ use zookeeper::quorum::Voters;
 
 pub use committed_state::CommittedState;
 pub use faults::Faults;
+pub use guarantees::{ProgramEvent, SentRecord};
 pub use kafka::{DiskDamage, KafkaState, MetadataOwner};
 use metadata_wipes::{MetadataStore, MetadataWipes};
 pub use node_event::NodeEvent;
@@ -139,6 +140,10 @@ pub struct History {
     pub driver_started_at: SortedMap<NodeId, Instant>,
     /// Whether the run includes guest programs supplied by a test. Guests emit no events.
     pub has_guests: bool,
+    /// Whether a JVM program has sent records, whose timestamps it chooses.
+    pub has_program_records: bool,
+    /// Whether any of them were sent with acks=0.
+    pub has_acks_zero_program_records: bool,
 }
 
 /// An exit of a ZooKeeper server, controller or broker that no scenario step requested.
@@ -456,6 +461,7 @@ impl History {
                 }
             }
             Fault::Wipe { node } => self.disk_damaged(node, DiskDamage::Wiped, ""),
+            Fault::WipeAt { node, ref directory } => self.kafka.log_dir_wiped(node, directory),
             Fault::PowerLoss { host } => {
                 for node in self.faults.nodes_on(host) {
                     let has_lied =
@@ -602,11 +608,19 @@ impl History {
     /// Records that a disk may have lost data in the files whose paths contain `path`.
     pub fn disk_damaged(&mut self, node: NodeId, how: DiskDamage, path: &str) {
         if how == DiskDamage::Wiped {
+            self.transfers.disk_wiped(node, &self.kafka);
+        }
+        self.metadata_damaged(node, how);
+        self.kafka.disk_damaged(node, how, path);
+    }
+
+    /// Records damage to the disk that holds a node's ZooKeeper data or metadata log.
+    pub fn metadata_damaged(&mut self, node: NodeId, how: DiskDamage) {
+        if how == DiskDamage::Wiped {
             if let Some(server) = self.servers.get_mut(&node) {
                 server.disk_wiped();
             }
             self.metadata_disk_wiped(node);
-            self.transfers.disk_wiped(node, &self.kafka);
             self.kafka.may_have_lost_metadata |= self.has_wiped_quorum(self.kafka.ensemble);
         }
 
@@ -615,7 +629,6 @@ impl History {
             self.maybe_replace_quorum();
             self.note_lost_metadata_log();
         }
-        self.kafka.disk_damaged(node, how, path);
     }
 
     /// The committed state of a server's ensemble.

@@ -47,6 +47,11 @@ impl NodeEvent {
                 GuestEvent::Logged { text, .. } | GuestEvent::Failed { message: text, .. },
             )
             | Self::Real(RealEvent::Logged { text, .. }) => Message::verbatim(text),
+            Self::Real(RealEvent::LogDirFailed { directory, error }) => locales::message!(
+                "log-dir-offline",
+                "takes the log directory {directory} offline after a disk error ({error})",
+                error = error.text()
+            ),
             Self::Proxy(event) => verbatim!("{event:?}"),
             Self::Real(event) => verbatim!("{event:?}"),
         }
@@ -146,6 +151,7 @@ impl Event for NodeEvent {
             Self::KafkaClient(event) => event.component(),
             Self::Guest(_) => Component::Application,
             Self::Real(RealEvent::Logged { .. }) => Component::Java,
+            Self::Real(RealEvent::LogDirFailed { .. }) => Component::Log,
             Self::Proxy(_) | Self::Real(_) => Component::Simulator,
         }
     }
@@ -158,6 +164,7 @@ impl Event for NodeEvent {
             Self::KafkaClient(event) => event.level(),
             Self::Guest(GuestEvent::Logged { level, .. }) => *level,
             Self::Guest(GuestEvent::Finished) => Level::Info,
+            Self::Real(RealEvent::LogDirFailed { .. }) => Level::Warning,
             Self::Guest(_) | Self::Proxy(_) | Self::Real(_) => Level::Debug,
         }
     }
@@ -170,6 +177,7 @@ impl Event for NodeEvent {
             Self::Broker(event) => event.coverage_point(),
             Self::KafkaClient(event) => event.coverage_point(),
             Self::Guest(GuestEvent::Reached(point)) => Some(point),
+            Self::Real(RealEvent::LogDirFailed { .. }) => Some("log-dir-failed"),
             Self::Guest(_) | Self::Proxy(_) | Self::Real(_) => None,
         }
     }

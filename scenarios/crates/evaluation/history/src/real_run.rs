@@ -1,6 +1,7 @@
 //! Builds the history from real Kafka, which reveals less than simulated nodes do. A broker's
 //! internal view and follower logs are not observable.
 
+use guarantees::ProgramEvent;
 use kafka_wire::id::ControllerEpoch;
 use world::NodeId;
 
@@ -8,10 +9,35 @@ use super::{History, ObservedServerState};
 use crate::real_event::{RealEvent, ZkServerMode};
 
 impl History {
+    fn apply_program_event(&mut self, event: &ProgramEvent) {
+        match event {
+            ProgramEvent::Sent(record, _) => {
+                self.has_program_records = true;
+                self.has_acks_zero_program_records |= record.acks == 0;
+            }
+            ProgramEvent::CommandSent(command) => self.kafka.command_sent(None, command),
+            // What the program reads or skips on behalf of a built-in group is not observed.
+            ProgramEvent::OffsetsSent(commit) => {
+                let mut groups = self.kafka.readers.iter().filter(|reader| reader.is_group);
+                self.has_guests |= groups.any(|group| group.name == commit.group);
+            }
+            _ => {}
+        }
+    }
+
     #[cold]
     pub(super) fn apply_real_event(&mut self, node: NodeId, event: &RealEvent) {
         match event {
-            RealEvent::Logged { .. } | RealEvent::Failed(_) => {}
+            RealEvent::Logged { .. }
+            | RealEvent::Failed(_)
+            | RealEvent::Printed(_)
+            | RealEvent::ShutdownBegan
+            | RealEvent::Exited { .. } => {}
+            RealEvent::ReplicaLocated { partition, directory, is_skipped } => {
+                self.kafka.replica_located(node, partition, directory, *is_skipped);
+            }
+            RealEvent::LogDirFailed { directory, .. } => self.kafka.log_dir_failed(node, directory),
+            RealEvent::Program(event) => self.apply_program_event(event),
             RealEvent::Serving => self.kafka.real_broker_serves(node),
             RealEvent::MetadataCommitted(batch) => {
                 self.raft.real_batch_committed(batch);
@@ -30,6 +56,11 @@ impl History {
                     if leads { Some(ControllerEpoch(state.epoch.0)) } else { None };
             }
             RealEvent::ModeChanged(mode) => self.real_mode_changed(node, *mode),
+            RealEvent::VotersChanged(voters) => {
+                let server = self.servers.get_mut(&node).expect("only servers have voters");
+                server.ensemble_config.voters = voters.as_ref().clone();
+                server.has_dynamic_voters = true;
+            }
             RealEvent::LogEndMoved { partition, end } => {
                 self.kafka.real_log_end_moved(partition, *end)
             }

@@ -34,6 +34,8 @@ pub struct ObservedZkServer {
     /// The reason for the last startup failure, until the server starts successfully.
     pub startup_failure: Option<String>,
     pub ensemble_config: EnsembleConfig,
+    /// Whether the voters come from the server's own files, which `reconfig` can change.
+    pub has_dynamic_voters: bool,
     pub incarnation: u64,
     /// Set while a snapshot from the leader is installed but not yet saved. Holds the snapshot's
     /// last zxid and the history that is on disk.
@@ -97,6 +99,7 @@ impl ObservedZkServer {
             has_lost_power: false,
             startup_failure: None,
             ensemble_config: EnsembleConfig::default(),
+            has_dynamic_voters: false,
             incarnation: 0,
             unsaved_snapshot: None,
             truncated_entries: Vec::new(),

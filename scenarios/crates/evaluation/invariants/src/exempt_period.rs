@@ -47,7 +47,9 @@ fn is_faulted(node: NodeId, history: &History, world: &dyn WorldQuery) -> bool {
             .migration
             .as_ref()
             .is_some_and(|migration| migration.neglects_zk_brokers(history.now))
-        || history.kafka.broker_on(node).is_some_and(|broker| history.now < broker.catches_up_until)
+        || history.kafka.broker_on(node).is_some_and(|broker| {
+            history.now < broker.catches_up_until || !broker.offline_log_dirs.is_empty()
+        })
         || history.transfers.is_recovering(node)
         || history.raft.replica(node).is_some_and(|replica| replica.is_timer_stalled)
         || history.faults.active_on(node).next().is_some() && has_bad_link(node, history, world)

@@ -288,6 +288,10 @@ impl InvariantSet {
                     }
                 })
             }
+            NodeEvent::Real(RealEvent::Program(event)) => {
+                self.model.observe_program(state.now, event);
+                Vec::new()
+            }
             NodeEvent::Real(RealEvent::Failed(failure)) => {
                 self.call(self.all(), state, world, |invariant, cx| {
                     invariant.on_jvm_failure(failure, cx)

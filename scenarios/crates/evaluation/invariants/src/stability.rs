@@ -218,6 +218,7 @@ fn available_nodes(leader: NodeId, state: &History, world: &dyn WorldQuery) -> V
         let node = broker.node;
         if broker.is_alive
             && !broker.is_stopping
+            && broker.offline_log_dirs.is_empty()
             && broker.catches_up_until <= state.now
             && is_usable(node)
             && !state.transfers.is_recovering(node)

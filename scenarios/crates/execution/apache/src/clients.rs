@@ -295,6 +295,7 @@ impl LineFields<'_> {
 }
 
 /// Turns every record of a read-back into a batch of its own, as the Java clients report them.
+/// The first record of a batch keeps the whole payload, for the checks of an application.
 pub fn split_batches(contents: &mut ClusterContents) {
     for log in contents.logs.values_mut() {
         log.batches = log.batches.iter().flat_map(split).collect();
@@ -317,7 +318,7 @@ fn split(batch: &FetchedBatch) -> Vec<FetchedBatch> {
             crc,
             records: 1,
             size: bytes.len(),
-            payload: None,
+            payload: if singles.is_empty() { batch.payload.clone() } else { None },
             keyed_records: keyed_records.cloned().collect(),
             ..*batch
         });

@@ -33,6 +33,10 @@ const LOGGER: &str = "slf4j-simple";
 const SLF4J_VERSION: &str = "1.7.36";
 const OTHER_LOGGERS: [&str; 4] = ["slf4j-log4j12", "slf4j-reload4j", "log4j-slf4j", "logback-"];
 
+const ASM_VERSION: &str = "9.8";
+/// The file name of the class path entry that must also be passed to `-javaagent`.
+pub const AGENT_JAR: &str = "rehearsal-stall-agent.jar";
+
 /// JVM options for short-lived processes on a shared machine. They reduce startup time and memory
 /// use.
 const JVM_OPTIONS: [&str; 4] =
@@ -50,6 +54,7 @@ const PRODUCTION_JVM_OPTIONS: [&str; 5] = [
 
 /// How much of Maven's error is quoted.
 const MAVEN_ERROR_CHARS_MAX: usize = 400;
+const JAVAC_ERROR_LINES_MAX: usize = 20;
 
 const INSTALL_JAVA: &str = "install JDK 17 or later, such as Debian's `default-jdk-headless` or \
     Homebrew's `openjdk`, or set JAVA_HOME. Nothing else in rehearsal needs Java";
@@ -136,6 +141,38 @@ impl Distribution {
         Ok(())
     }
 
+    /// Adds the classes of the step `stall-threads`, ASM and [`AGENT_JAR`] to the class path.
+    ///
+    /// # Errors
+    /// Maven cannot download ASM, or the cache is not writable.
+    pub fn add_stall_agent(&mut self, sandbox: &Sandbox) -> Result<(), LaunchError> {
+        let dir = cache_dir()?.join(format!("asm-{ASM_VERSION}"));
+        let libs = dir.join("libs");
+        if !libs.exists() {
+            let dependency = pom_dependency("org.ow2.asm", "asm", ASM_VERSION);
+            create_atomically(&libs, |target| download("ASM", &dependency, target, sandbox))?;
+        }
+        self.classpath.push(libs.join(format!("asm-{ASM_VERSION}.jar")));
+        self.add_class("Stalls", include_str!("java/Stalls.java"), sandbox)?;
+        self.add_class("StallAgent", include_str!("java/StallAgent.java"), sandbox)?;
+
+        let agent = dir.join("agent");
+        if !agent.exists() {
+            create_atomically(&agent, |target| {
+                let mut java = self.java(sandbox);
+                java.arg("StallAgent").arg(target.join(AGENT_JAR));
+                let output = run(&mut java, "java", INSTALL_JAVA)?;
+                if output.status.success() {
+                    return Ok(());
+                }
+                let errors = String::from_utf8_lossy(&output.stderr).into_owned();
+                Err(LaunchError::new(format!("cannot write {AGENT_JAR}"), errors))
+            })?;
+        }
+        self.classpath.push(agent.join(AGENT_JAR));
+        Ok(())
+    }
+
     /// Loads classes from the jars in `directory` first, so that they override the release's.
     ///
     /// # Errors
@@ -156,6 +193,26 @@ impl Distribution {
         }
         self.classpath.splice(0..0, jars);
         Ok(())
+    }
+
+    /// Returns those `zoo.cfg` keys that this ZooKeeper would silently ignore.
+    ///
+    /// # Errors
+    /// Java fails.
+    pub fn unknown_zookeeper_keys(
+        &self,
+        keys: &[String],
+        sandbox: &Sandbox,
+    ) -> Result<Vec<String>, LaunchError> {
+        let name = "UnknownZooKeeperKeys";
+        let mut checker = self.clone();
+        checker.add_class(name, include_str!("java/UnknownZooKeeperKeys.java"), sandbox)?;
+        let output = run(checker.java(sandbox).arg(name).args(keys), "java", INSTALL_JAVA)?;
+        if !output.status.success() {
+            let error = String::from_utf8_lossy(&output.stderr);
+            return Err(LaunchError::new("cannot read ZooKeeper's jars", error.trim()));
+        }
+        Ok(String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect())
     }
 
     /// The jars and class directories, in search order.
@@ -214,20 +271,47 @@ impl Distribution {
             create_atomically(&classes, |target| {
                 let file = sandbox.dir().join(format!("{name}.java"));
                 fs::write(&file, source)?;
-                let mut javac = sandbox.command(&jdk_program("javac"));
-                javac.args(["-proc:none", "-nowarn", "-cp"]).arg(self.joined_classpath());
-                let output = run(javac.arg("-d").arg(target).arg(file), "javac", INSTALL_JAVA)?;
-                if output.status.success() {
-                    return Ok(());
-                }
-                let errors = String::from_utf8_lossy(&output.stderr);
-                let message = format!("{name}.java does not compile with Kafka {}", self.version);
-                Err(LaunchError::new(message, errors.lines().next().unwrap_or_default()))
+                self.compile(&[file], &[], target, sandbox)
             })?;
         }
 
         self.classpath.push(classes);
         Ok(())
+    }
+
+    /// Compiles `sources` against this release and `libraries`, none of whose code runs.
+    pub(crate) fn compile(
+        &self,
+        sources: &[PathBuf],
+        libraries: &[PathBuf],
+        target: &Path,
+        sandbox: &Sandbox,
+    ) -> Result<(), LaunchError> {
+        let mut classpath = self.joined_classpath();
+        for library in libraries {
+            classpath.push(":");
+            classpath.push(library);
+        }
+        fs::create_dir_all(target)?;
+        let mut javac = sandbox.command(&jdk_program("javac"));
+        javac.args(JVM_OPTIONS.map(|option| format!("-J{option}")));
+        javac.args(["-proc:none", "-nowarn", "-encoding", "UTF-8", "-cp"]).arg(classpath);
+        // Despite `-proc:none`, javac starts the compiler plug-ins on its processor path, which
+        // defaults to the class path. `target` is still empty.
+        for option in ["-processorpath", "-sourcepath", "-d"] {
+            javac.arg(option).arg(target);
+        }
+        let output = run(javac.args(sources), "javac", INSTALL_JAVA)?;
+        if output.status.success() {
+            return Ok(());
+        }
+        let mut errors = String::from_utf8_lossy(&output.stderr).into_owned();
+        for directory in sources.iter().filter_map(|source| source.parent()) {
+            errors = errors.replace(&format!("{}/", directory.display()), "");
+        }
+        let message = format!("the Java sources do not compile with Kafka {}", self.version);
+        let lines = Vec::from_iter(errors.lines().take(JAVAC_ERROR_LINES_MAX));
+        Err(LaunchError::new(message, lines.join("\n")))
     }
 
     /// Creates a `java` command with the class path set. The caller can append options and the main
@@ -250,7 +334,7 @@ impl Distribution {
 }
 
 /// The jars in a directory, sorted by name and without other logging backends.
-fn jars_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
+pub(crate) fn jars_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut jars = Vec::new();
     for entry in fs::read_dir(std::path::absolute(directory)?)? {
         let entry = entry?;
@@ -331,7 +415,7 @@ pub(crate) fn cache_dir() -> Result<PathBuf, LaunchError> {
 }
 
 /// Creates and fills a directory atomically, even if another process does the same concurrently.
-fn create_atomically(
+pub(crate) fn create_atomically(
     dir: &Path,
     fill: impl FnOnce(&Path) -> Result<(), LaunchError>,
 ) -> Result<(), LaunchError> {
@@ -351,7 +435,7 @@ fn create_atomically(
     }
 }
 
-fn pom_dependency(group: &str, artifact: &str, version: impl fmt::Display) -> String {
+pub(crate) fn pom_dependency(group: &str, artifact: &str, version: impl fmt::Display) -> String {
     format!(
         "<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId>\
          <version>{version}</version></dependency>"
@@ -368,7 +452,7 @@ fn kafka_dependencies(version: Version) -> String {
 }
 
 /// Copies the jars of `artifacts`, which are POM dependencies, and of our logger to `target`.
-fn download(
+pub(crate) fn download(
     name: &str,
     artifacts: &str,
     target: &Path,
@@ -406,5 +490,5 @@ fn download(
     let error = text.lines().find_map(|line| line.split_once("[ERROR] ")).unwrap_or_default().1;
     let error: String = error.chars().take(MAVEN_ERROR_CHARS_MAX).collect();
     let message = format!("Maven could not download {name}: {error}");
-    Err(LaunchError::new(message, "check that Apache has published this release"))
+    Err(LaunchError::new(message, "check that this version has been published"))
 }

@@ -1,13 +1,16 @@
 //! One connection from the application to a simulated broker. TLS and SASL end here, and broker
 //! addresses in responses are rewritten to the process's ports.
 
+use std::collections::BTreeMap;
+
 use broker::{AuthenticationStep, Authenticator};
 use bytes::Bytes;
 use history::NodeEvent;
 use kafka_proxy::connection_decoder::{ConnectionDecoder, UNLIMITED_FRAME_BYTES};
 use kafka_proxy::frames;
-use kafka_wire::messages::StrBytes;
-use kafka_wire::{Api, Request, Response};
+use kafka_wire::api_versions::ApiVersionRanges;
+use kafka_wire::messages::{ApiVersionsResponse, StrBytes};
+use kafka_wire::{Api, Request, Response, error};
 use machine::{Conn, Context, Instant};
 
 use crate::setup::RunSetup;
@@ -21,6 +24,10 @@ pub struct KafkaConnection {
     pub is_open: bool,
     pub decoder: ConnectionDecoder<InFlightRequest>,
     authenticator: Option<Authenticator>,
+    /// The versions of the release table, until the broker has advertised its own.
+    api_versions: ApiVersionRanges,
+    /// The API key and version of each request that could not be decoded, by correlation id.
+    undecoded: BTreeMap<i32, (i16, i16)>,
     /// The host name to advertise for all brokers.
     host: String,
 }
@@ -38,9 +45,35 @@ pub fn is_kafka(bytes: &[u8]) -> Option<bool> {
     Some(is_handshake || frames::decode_request(&frame).is_some())
 }
 
-fn api_of(frame: &[u8]) -> Option<(Api, i16)> {
+fn key_and_version(frame: &[u8]) -> Option<(i16, i16)> {
     let [a, b, c, d] = *frame.first_chunk()?;
-    Some((Api::of(i16::from_be_bytes([a, b]))?, i16::from_be_bytes([c, d])))
+    Some((i16::from_be_bytes([a, b]), i16::from_be_bytes([c, d])))
+}
+
+fn api_of(frame: &[u8]) -> Option<(Api, i16)> {
+    let (key, version) = key_and_version(frame)?;
+    Some((Api::of(key)?, version))
+}
+
+/// Ends the run, because the broker has served a request whose effect the journal lacks.
+fn reject_undecoded(key: i16, version: i16, setup: &RunSetup) {
+    let name = match Api::of(key) {
+        // A broker answers an unknown version in version 0, and the client then asks again.
+        Some(Api::ApiVersions) => return,
+        Some(api) => api.name().to_owned(),
+        None => format!("the API with key {key}"),
+    };
+    setup.give_up(format!("used version {version} of {name}, which rehearsal cannot decode"));
+}
+
+/// Ends the run if Apache's broker admits the process to a group that the journal cannot follow.
+fn reject_other_groups(response: &Response, setup: &RunSetup) {
+    let kind = match response {
+        Response::ShareGroupHeartbeat(body) if body.error_code == error::NONE => "share",
+        Response::StreamsGroupHeartbeat(body) if body.error_code == error::NONE => "streams",
+        _ => return,
+    };
+    setup.give_up(format!("joined a {kind} group, but only consumer groups can be tested"));
 }
 
 impl KafkaConnection {
@@ -50,6 +83,8 @@ impl KafkaConnection {
             is_open: false,
             decoder: ConnectionDecoder::with_limits(REQUEST_BYTES_MAX, UNLIMITED_FRAME_BYTES),
             authenticator: setup.resources().security.sasl.clone().map(Authenticator::new),
+            api_versions: setup.api_versions.clone(),
+            undecoded: BTreeMap::new(),
             host,
         }
     }
@@ -87,9 +122,9 @@ impl KafkaConnection {
                     return Err("uses SASL. Add its NAME:PASSWORD to `users`".to_owned());
                 }
                 Some((api, version))
-                    if api != Api::ApiVersions && !setup.api_versions.supports(api, version) =>
+                    if api != Api::ApiVersions && !self.api_versions.supports(api, version) =>
                 {
-                    let range = setup.api_versions.ranges.get(&api);
+                    let range = self.api_versions.ranges.get(&api);
                     let range =
                         range.map_or("none".to_owned(), |(low, high)| format!("v{low} to v{high}"));
                     journal
@@ -114,6 +149,10 @@ impl KafkaConnection {
                 if frames::expects_response(&call.request.body) {
                     self.decoder.expect_response(Some(call.request.correlation_id), call);
                 }
+            } else if let Some(id) = frames::request_correlation_id(&frame)
+                && let Some(api) = key_and_version(&frame)
+            {
+                self.undecoded.insert(id, api);
             }
             cx.send(self.conn, bytes);
         }
@@ -134,9 +173,13 @@ impl KafkaConnection {
         let mut responses = Vec::new();
         while let Some((frame, call)) = self.decoder.next_response() {
             let mut bytes = frames::with_length_prefix(&frame);
-            if let Some(call) = call
-                && let Some(mut response) = frames::decode_response(&frame, &call.request)
-            {
+            if let Some((call, mut response)) = self.decode(&frame, call, setup) {
+                reject_other_groups(&response, setup);
+                if let Response::ApiVersions(body) = &response
+                    && body.error_code == error::NONE
+                {
+                    self.learn_versions(body);
+                }
                 if self.replace_addresses(&mut response, ports, setup) {
                     bytes = frames::encode_response(&response, &call.request);
                 }
@@ -150,6 +193,36 @@ impl KafkaConnection {
             responses.extend_from_slice(&bytes);
         }
         responses
+    }
+
+    /// Returns a response with its request, unless either cannot be decoded.
+    fn decode(
+        &mut self,
+        frame: &Bytes,
+        call: Option<InFlightRequest>,
+        setup: &RunSetup,
+    ) -> Option<(InFlightRequest, Response)> {
+        let (key, version) = match call {
+            Some(call) => match frames::decode_response(frame, &call.request) {
+                Some(response) => return Some((call, response)),
+                None => (call.request.body.api().key(), call.request.version),
+            },
+            None => self.undecoded.remove(&kafka_wire::correlation_id(frame)?)?,
+        };
+        reject_undecoded(key, version, setup);
+        None
+    }
+
+    /// Keeps the lowest versions, because Kafka 4 advertises versions of Produce that it rejects
+    /// (KAFKA-18659).
+    fn learn_versions(&mut self, response: &ApiVersionsResponse) {
+        let ranges = response.api_keys.iter().filter_map(|advertised| {
+            let api = Api::of(advertised.api_key)?;
+            let known = self.api_versions.ranges.get(&api);
+            let lowest = known.map_or(advertised.min_version, |(lowest, _)| *lowest);
+            Some((api, (lowest, advertised.max_version)))
+        });
+        self.api_versions = ApiVersionRanges { ranges: ranges.collect() };
     }
 
     /// Rewrites broker addresses, and returns whether the response had any. An unknown address must

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use kafka_client::cluster_contents::{FetchedBatch, FetchedLog, Visibility};
+use kafka_client::cluster_contents::{FetchedLog, Visibility};
 use kafka_wire::id::{Offset, TopicPartition};
 use kafka_wire::record_batch::{self, RecordBatchHeader};
 use machine::SortedMap;
@@ -54,29 +54,25 @@ fn read_input(setup: &RunSetup, logs: &Logs, visibility: Visibility) -> Vec<Inpu
     let location = IdLocation::Header(ID_HEADER.to_owned());
     let mut inputs = BTreeMap::new();
     for (name, log) in logs.iter().filter(|(name, _)| application.is_input(&name.topic)) {
-        for batch in log.batches.iter().filter(|batch| batch.visibility == visibility) {
-            let Ok(header) = RecordBatchHeader::read(payload_of(batch)) else { continue };
+        for payload in payloads(log, visibility) {
+            let Ok(header) = RecordBatchHeader::read(payload) else { continue };
             // The application may have written copies and other records to its own input.
-            let _ = record_batch::visit_records(
-                &header,
-                payload_of(batch),
-                &mut |offset, record, raw| {
-                    let Some(id) = ids::locate(record, raw, &location) else { return };
-                    let id = ids::display(&id);
-                    // A copy in another input topic must not replace the original.
-                    let number = id.parse::<u64>().unwrap_or_default();
-                    if number < ids::FIRST || *setup.source().topic(number) != *name.topic {
-                        return;
-                    }
-                    let input = InputRecord {
-                        id: id.clone(),
-                        partition: name.clone(),
-                        offset,
-                        batch: batch.base,
-                    };
-                    inputs.entry(id).or_insert(input);
-                },
-            );
+            let _ = record_batch::visit_records(&header, payload, &mut |offset, record, raw| {
+                let Some(id) = ids::locate(record, raw, &location) else { return };
+                let id = ids::display(&id);
+                // A copy in another input topic must not replace the original.
+                let number = id.parse::<u64>().unwrap_or_default();
+                if number < ids::FIRST || *setup.source().topic(number) != *name.topic {
+                    return;
+                }
+                let input = InputRecord {
+                    id: id.clone(),
+                    partition: name.clone(),
+                    offset,
+                    batch: header.base_offset,
+                };
+                inputs.entry(id).or_insert(input);
+            });
         }
     }
     inputs.into_values().collect()
@@ -150,12 +146,10 @@ impl Observation {
             }
         }
         for (name, log) in logs.iter().filter(|(name, _)| setup.is_result_topic(&name.topic)) {
-            for batch in
-                log.batches.iter().filter(|batch| batch.visibility == Visibility::Committed)
-            {
+            for payload in payloads(log, Visibility::Committed) {
                 let TopicPartition { topic, partition } = name;
                 results.extend(ResultItem::of_batch(
-                    payload_of(batch),
+                    payload,
                     topic,
                     *partition,
                     application,
@@ -186,6 +180,9 @@ impl Observation {
     }
 }
 
-fn payload_of(batch: &FetchedBatch) -> &Bytes {
-    batch.payload.as_ref().expect("a run with an application keeps payloads")
+/// The encoded batches. The Apache engine lists each record separately, and only the first record
+/// of a batch has its payload.
+fn payloads(log: &FetchedLog, visibility: Visibility) -> impl Iterator<Item = &Bytes> {
+    let batches = log.batches.iter().filter(move |batch| batch.visibility == visibility);
+    batches.filter_map(|batch| batch.payload.as_deref())
 }

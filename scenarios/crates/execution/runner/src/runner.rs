@@ -32,10 +32,12 @@ use world::{Fault, NodeId, Output};
 use zookeeper::event::QuorumPeerEvent;
 
 use self::guests::GuestFaults;
+use crate::deploy::external::ExternalRun;
 use crate::deploy::setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
 use crate::deploy::{self, Deployment, Node, Processes};
 use crate::evaluation::evaluator::{Evaluation, Evaluator};
 use crate::evaluation::memory::MemoryWatch;
+use crate::evaluation::verdict;
 use crate::observation::cluster_view::{ClusterView, SimWorldQuery, StepFiring};
 use crate::observation::impact;
 use crate::observation::outages;
@@ -156,9 +158,18 @@ pub(crate) fn run_to_end<'w>(
 }
 
 /// Runs an application without evaluating it, and returns its results.
-fn run_baseline(plan: &Plan, cluster: &Cluster, application: ApplicationOptions) -> BaselineRun {
+fn run_baseline(
+    plan: &Plan,
+    cluster: &Cluster,
+    application: ApplicationOptions,
+    external: Option<&dyn ExternalRun>,
+) -> BaselineRun {
+    let processes = match external {
+        Some(run) => Processes::External(run.begin_another(plan, cluster)),
+        None => Processes::Simulated,
+    };
     let mut observer = RunObserver { application, ..RunObserver::default() };
-    let mut runner = run_to_end(plan, cluster, &mut observer, Processes::Simulated);
+    let mut runner = run_to_end(plan, cluster, &mut observer, processes);
     let Runner { deployment, evaluator, log, application, .. } = &mut runner;
     evaluator.read_back(deployment, log, &mut Vec::new());
     application.as_ref().expect("the plan has an application").finish_baseline(log, deployment)
@@ -473,6 +484,15 @@ impl<'w> Runner<'w> {
             if *level > Level::Debug && self.recorder.builds_recording() {
                 self.log.add_java_line(at, self.deployment.world.name_of(node), text);
             }
+        } else if let NodeEvent::Real(RealEvent::Printed(line)) = event {
+            let Deployment { admin_tools, notices, world, .. } = &mut self.deployment;
+            if admin_tools.belongs_to_step(node) && !line.trim().is_empty() {
+                notices.push(format!(
+                    "{} printed: {}",
+                    world.name_of(node),
+                    line.replace('\t', " ")
+                ));
+            }
         } else if let NodeEvent::Proxy(fired) = event {
             self.steps.request_reached(
                 node,
@@ -582,6 +602,12 @@ impl<'w> Runner<'w> {
     }
 
     fn process_exited(&mut self, node: NodeId, now: Instant) {
+        // A failed engine stops all processes, which says nothing about the cluster.
+        if self.deployment.processes.external.as_ref().is_some_and(|run| run.has_failed()) {
+            self.evaluator.interrupt();
+            return;
+        }
+
         if let Some((1.., reason)) = self.deployment.world.exit_of(node) {
             self.service.process_failed(node, reason, now, &self.deployment);
         }
@@ -631,7 +657,14 @@ impl<'w> Runner<'w> {
         self.schedule.add(at.max(self.now()), action);
     }
 
+    /// Starts the user's own code: `java` clients, guests and the application.
     fn start_guests(&mut self, at: Instant) {
+        let plan = self.plan.clone();
+        for client in &plan.java_clients {
+            let node = self.deployment.nodes[&client.id];
+            self.schedule(client.start.max(at), ScheduledAction::StartClient(node));
+            self.evaluator.note_late_start(client.start, at, &plan, &self.log);
+        }
         let nodes = &self.deployment.application;
         let first = if nodes.preloaders.is_empty() { &nodes.instances } else { &nodes.preloaders };
         for node in [&self.deployment.guests[..], &first[..]].concat() {
@@ -815,6 +848,17 @@ impl<'w> Runner<'w> {
     }
 
     pub(crate) fn apply_fault(&mut self, fault: &Fault) {
+        match *fault {
+            Fault::Kill { node } | Fault::Pause { node } => self.check_for_deadlock(node),
+            Fault::PowerLoss { host } => {
+                for node in self.deployment.world.nodes() {
+                    if self.deployment.world.host_of(node) == host {
+                        self.check_for_deadlock(node);
+                    }
+                }
+            }
+            _ => {}
+        }
         self.recorder.advance_to(self.now(), &self.deployment.history);
         if let Fault::Boot { node } | Fault::Restart { node } = *fault
             && self.deployment.world.would_change(fault)
@@ -866,6 +910,9 @@ impl<'w> Runner<'w> {
         for node in &killed {
             self.service.process_ended(*node, now, &self.deployment);
         }
+        if let Fault::WipeAt { node, directory } = fault {
+            self.deployment.log_dir_wiped(*node, directory);
+        }
         if let Fault::Pause { node } = fault {
             self.service.process_paused(*node, now);
         }
@@ -894,6 +941,36 @@ impl<'w> Runner<'w> {
         self.recorder.after_fault(now, Some(fault), &self.deployment);
     }
 
+    /// A JVM looks for deadlocks only at intervals, so it needs a last check before it stops
+    /// running. This evaluates no conditions, because a step may be only partly applied.
+    fn check_for_deadlock(&mut self, node: NodeId) {
+        let Deployment { world, processes, .. } = &mut self.deployment;
+        let Some(external) = &processes.external else { return };
+        let is_external =
+            matches!(world.machine(node).map(Node::behind_proxy), Some(Node::External(_)));
+        if !is_external
+            || !world.is_up(node)
+            || !external.request_deadlock_check(world.name_of(node))
+        {
+            return;
+        }
+        let step = world.wake_now(node).clone();
+        self.log.timeline.add_step(node.0, step.cause);
+        if self.recorder.records_io {
+            self.recorder.record_io(&step, &self.deployment);
+        }
+        self.deployment.history.step = self.log.timeline.current_step();
+        for event in &step.events {
+            self.on_event(step.at, node, event);
+        }
+        if let Some(panic) = &step.panicked {
+            self.evaluator.node_panicked(node, panic, step.at, &self.deployment, &mut self.log);
+        }
+        if !self.deployment.world.is_up(node) {
+            self.process_exited(node, step.at);
+        }
+    }
+
     // -- the end
 
     /// Whether the run reached the end of its scenario without being aborted.
@@ -909,6 +986,9 @@ impl<'w> Runner<'w> {
     pub(crate) fn finish(mut self, read_back: FinalReadBack) -> (Run, Deployment) {
         let end = self.now();
         self.deployment.history.now = end;
+        for node in self.deployment.world.nodes() {
+            self.check_for_deadlock(node);
+        }
         let is_complete = self.is_complete();
         let untested_guests = self.finish_guests(is_complete);
         let (metrics, requests) = self.recorder.finish_monitoring(&self.deployment);
@@ -965,12 +1045,15 @@ impl<'w> Runner<'w> {
         };
 
         let application = self.application.map(|application| {
+            let external = self.deployment.processes.external.clone();
             application.finish(
                 end,
                 &self.deployment,
                 &mut self.log,
                 &mut inconclusive,
-                &run_baseline,
+                &move |plan, cluster, options| {
+                    run_baseline(plan, cluster, options, external.as_deref())
+                },
             )
         });
 
@@ -993,12 +1076,17 @@ impl<'w> Runner<'w> {
         run.inconclusive_reasons = inconclusive;
         run.not_simulated = self.plan.not_simulated.clone();
         run.warnings = self.warnings;
+        run.warnings.extend(summary::foreign_cluster(&self.deployment));
+        run.warnings.extend(summary::offline_log_dirs(&self.deployment));
+        run.inconclusive_reasons.extend(verdict::unobserved_exit(&impact, &self.deployment));
         run.impact = impact;
         run.clients = clients;
         run.readers = readers;
         run.application = application;
-        run.has_guests = !self.plan.guests.is_empty();
-        run.has_only_guests = run.has_guests && self.deployment.cluster_nodes().next().is_none();
+        run.has_guests =
+            self.plan.has_custom_clients() || self.deployment.history.has_program_records;
+        run.has_only_guests =
+            !self.plan.guests.is_empty() && self.deployment.cluster_nodes().next().is_none();
 
         run.exemptions = summary::exemptions(&self.evaluator.invariants, &self.deployment);
         run.exemptions.extend(exemptions);

@@ -20,7 +20,7 @@ use scenario::plan::{self, Plan};
 use serde_json::json;
 
 use crate::diagnostics::exit_of;
-use crate::engine_args::{EngineArgs, EngineName};
+use crate::engine_args::{EngineArgs, EngineName, check_model_support};
 use crate::error::CommandError;
 use crate::json::ObjectType;
 use crate::library;
@@ -112,6 +112,7 @@ pub fn confirm(args: &ConfirmArgs) -> Exit {
 
 fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, CommandError> {
     let (mut loaded, seed) = args.run.load(args.file.as_deref())?;
+    check_model_support(&loaded.scenario, &loaded.cluster)?;
     let version = real_release(args, &loaded);
 
     let mut outputs = Outputs::new(args.output, loaded.input_files()).with_json(args.json);

@@ -52,11 +52,7 @@ impl EngineArgs {
                 let message = "--jars and --cold-start do not apply to the model";
                 return Err(CommandError::usage(message, "add `--engine apache`"));
             }
-            let limits = scenario.not_simulated(cluster);
-            if let Some(limit) = limits.iter().find(|limit| limit.needs_apache_engine()) {
-                let message = format!("{}: the model does not simulate {limit}", scenario.name);
-                return Err(CommandError::usage(message, "see docs/how-to/run-apache-kafka.md"));
-            }
+            check_model_support(scenario, cluster)?;
             return Ok(Engine::Model);
         }
 
@@ -83,6 +79,17 @@ impl EngineArgs {
         }
         words
     }
+}
+
+/// Rejects what only the Apache engine can run. Every command that runs a scenario on the model
+/// must call this, usually through [`EngineArgs::create`].
+pub fn check_model_support(scenario: &Scenario, cluster: &Cluster) -> Result<(), CommandError> {
+    let limits = scenario.not_simulated(cluster);
+    if let Some(limit) = limits.iter().find(|limit| limit.needs_apache_engine()) {
+        let message = format!("{}: the model does not simulate {limit}", scenario.name);
+        return Err(CommandError::usage(message, "see docs/how-to/run-apache-kafka.md"));
+    }
+    Ok(())
 }
 
 /// The error for an option that needs metrics.

@@ -5,9 +5,9 @@ use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
-use cluster::Cluster;
 use cluster::secrets::{MASK, mask_value};
 use cluster::shell::quote;
+use cluster::{Cluster, Version};
 use explore::chaos::ChaosSource;
 use import::{ImportOptions, import_files_with};
 use machine::SortedSet;
@@ -20,7 +20,7 @@ use scenario::expect::Expectations;
 use scenario::kafka_variant::KafkaVariant;
 use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant, plan, record};
 
-use crate::engine_args::EngineArgs;
+use crate::engine_args::{EngineArgs, EngineName};
 use crate::error::CommandError;
 use crate::options::{DenyArgs, RequestedKafka, parse_kafka_version};
 use crate::{library, terminal};
@@ -197,7 +197,7 @@ pub struct TargetArgs {
     pub kafka_versions: Vec<RequestedKafka>,
     #[command(flatten)]
     pub import: ImportArgs,
-    /// Run the commands in a scenario's `[application]` table. Use it only for files that you trust
+    /// Run a scenario's `[application]`, `jars` and `java` clients. Use it only for trusted files
     #[arg(long)]
     pub allow_commands: bool,
     #[command(flatten)]
@@ -334,6 +334,13 @@ impl TargetArgs {
             (None, Some(cluster)) => {
                 let files = self.cluster.iter().map(|file| file.display().to_string()).collect();
                 ChaosSource::Files(files, Box::new(cluster.clone()), kafka_variant)
+            }
+            (None, None) if self.engine.engine == Some(EngineName::Apache) => {
+                let variant = *kafka_variant.get_or_insert(KafkaVariant::KRAFT);
+                let stated =
+                    self.kafka_versions.first().and_then(|kafka| kafka.number.parse().ok());
+                let version = stated.unwrap_or(Version::exact(variant.version.real_version));
+                ChaosSource::Apache(variant, version)
             }
             (None, None) => {
                 ChaosSource::Portfolio(*kafka_variant.get_or_insert(KafkaVariant::KRAFT))

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
 use explore::shrink::{self, Preserve, ShrinkProgress, ShrunkScenario};
+use machine::Duration;
 use scenario::{ScenarioError, record};
 use serde_json::json;
 
@@ -18,6 +19,7 @@ use crate::library;
 use crate::load::LoadedScenario;
 use crate::output::{Kind, OutputArgs, Outputs};
 use crate::progress;
+use crate::run::thread_cpu_micros;
 use crate::signals;
 use crate::single_run::RunSelection;
 use crate::terminal::{self, Exit};
@@ -33,6 +35,26 @@ Examples:
   # Turn a failure into a Rust regression test
   rehearsal shrink failure.toml --rust >> tests/failures.rs";
 
+const APACHE_SHRINK_TIME: Duration = Duration::from_secs(180);
+
+#[derive(Args, Clone, Copy, Debug)]
+pub struct ShrinkBudget {
+    /// Stop shrinking a failure after about this much CPU time; 0s turns shrinking off [default: 3m
+    /// on the Apache engine, otherwise no limit]
+    #[arg(long, value_name = "TIME", value_parser = parse_shrink_time)]
+    shrink_time: Option<Duration>,
+}
+
+impl ShrinkBudget {
+    pub fn is_zero(self) -> bool {
+        self.shrink_time == Some(Duration::ZERO)
+    }
+}
+
+fn parse_shrink_time(text: &str) -> Result<Duration, String> {
+    if ["0", "0s"].contains(&text) { Ok(Duration::ZERO) } else { what_if::parse_duration(text) }
+}
+
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct ShrinkArgs {
@@ -45,6 +67,11 @@ pub struct ShrinkArgs {
     run: RunSelection,
     #[command(flatten)]
     engine: EngineArgs,
+    /// Preserve the violation with this id, as a sweep prints it [default: the main violation]
+    #[arg(long, value_name = "ID")]
+    id: Option<String>,
+    #[command(flatten)]
+    budget: ShrinkBudget,
     /// Write the scenario to this file instead of stdout
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     save: Option<PathBuf>,
@@ -69,7 +96,8 @@ fn shrink_and_save(args: &ShrinkArgs) -> Result<Exit, CommandError> {
     let save = outputs.optional(args.save.as_deref(), kind)?;
 
     let files = args.run.target.files();
-    let (shrunk, interruption) = with_progress(&loaded, files, seed, Preserve::MainViolation)?;
+    let preserve = args.id.as_deref().map_or(Preserve::MainViolation, Preserve::Id);
+    let (shrunk, interruption) = with_progress(&loaded, files, seed, preserve, args.budget)?;
     let text = record::saved_text(&shrunk.scenario);
     let text = if args.rust { record::rust_test(&loaded.scenario.name, &text) } else { text };
 
@@ -110,16 +138,25 @@ pub fn with_progress(
     loaded: &LoadedScenario,
     files: &[PathBuf],
     seed: u64,
-    preserve: Preserve,
+    preserve: Preserve<'_>,
+    budget: ShrinkBudget,
 ) -> Result<(ShrunkScenario, Option<Exit>), ScenarioError> {
     let interruption = Arc::new(OnceLock::new());
     let shared = interruption.clone();
     signals::on_stop_request(move |exit| _ = shared.set(exit));
 
+    let default_limit = if loaded.apache.is_some() { Some(APACHE_SHRINK_TIME) } else { None };
+    let limit = budget.shrink_time.or(default_limit);
+    let cpu_before = thread_cpu_micros();
+    let mut is_spent = false;
+
     let progress = progress::start(None, "shrinking");
     let mut on_progress = |now: ShrinkProgress| {
         progress.set_message(format!("shrinking: {} runs, {} steps left", now.runs, now.steps));
-        if interruption.get().is_some() {
+        let own_micros = thread_cpu_micros().saturating_sub(cpu_before);
+        let used = Duration::from_micros(own_micros + (now.process_cpu_seconds * 1e6) as u64);
+        is_spent = limit.is_some_and(|limit| used >= limit);
+        if is_spent || interruption.get().is_some() {
             ControlFlow::Break(())
         } else {
             ControlFlow::Continue(())
@@ -132,6 +169,8 @@ pub fn with_progress(
 
     if interruption.get().is_some() {
         terminal::print_warning("shrinking was interrupted, so the result may not be minimal");
+    } else if is_spent {
+        terminal::print_warning("--shrink-time has expired, so the result may not be minimal");
     }
     Ok((shrunk?, interruption.get().copied()))
 }

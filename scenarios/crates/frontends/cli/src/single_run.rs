@@ -32,10 +32,10 @@ impl RunSelection {
         engine: &EngineArgs,
         file: Option<&str>,
     ) -> Result<(LoadedScenario, u64), CommandError> {
-        let (mut loaded, seed) = self.load(file)?;
-        let mut target = self.target.clone();
-        target.engine = engine.clone();
-        target.select_engine(&mut loaded)?;
+        let mut selection = self.clone();
+        selection.target.engine = engine.clone();
+        let (mut loaded, seed) = selection.load(file)?;
+        selection.target.select_engine(&mut loaded)?;
         Ok((loaded, seed))
     }
 

@@ -20,6 +20,7 @@ use scenario::{Scenario, TargetCluster, move_to_variant};
 
 use crate::ci_reports::{CiReportArgs, CiReports};
 use crate::diagnostics::exit_of;
+use crate::engine_args::{EngineArgs, EngineName};
 use crate::error::{CommandError, OutputError};
 use crate::json::ObjectType;
 use crate::library::is_toml;
@@ -98,16 +99,22 @@ pub struct TestArgs {
     seed: Option<u64>,
     #[command(flatten)]
     kafka_version: KafkaVersionArgs,
-    /// Stop the test after this time
-    #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration, default_value = "20m")]
-    time_limit: machine::Duration,
+    /// The code that the cluster runs [default: the engine of a saved run, otherwise model]
+    #[arg(long, value_name = "ENGINE")]
+    engine: Option<EngineName>,
+    /// With `--engine apache`: load classes from the jars in this directory first, to test a patch
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
+    jars: Option<PathBuf>,
+    /// Stop the test after this time [default: 20m, or 2h on the Apache engine]
+    #[arg(long, value_name = "TIME", value_parser = what_if::parse_duration)]
+    time_limit: Option<machine::Duration>,
     /// Maximum number of injection points to test
     #[arg(long, value_name = "N")]
     points: Option<usize>,
     /// Skip injection points whose title contains this text. Can be repeated
     #[arg(long, value_name = "TEXT")]
     skip: Vec<String>,
-    /// Start every process from scratch instead of from a snapshot
+    /// Start every process of the application from scratch instead of from a snapshot
     #[arg(long)]
     cold_start: bool,
     #[command(flatten)]
@@ -138,6 +145,13 @@ pub struct TestArgs {
     reports: CiReportArgs,
     #[command(flatten)]
     output_files: OutputArgs,
+}
+
+impl TestArgs {
+    /// This command's `--cold-start` applies to the application, and not to the brokers.
+    fn engine_args(&self) -> EngineArgs {
+        EngineArgs { engine: self.engine, jars: self.jars.clone(), ..EngineArgs::default() }
+    }
 }
 
 #[derive(Args, Debug)]
@@ -482,7 +496,12 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, CommandError> {
         let help = "see docs/how-to/test-your-application.md";
         application::check_samples(application).map_err(|why| CommandError::usage(why, help))?;
     }
-    load::warn_if_uncontained(&scenario);
+    let cluster = target.resolve(&scenario)?;
+    let engine = args.engine_args().create(args.kafka_version.requested(), &scenario, &cluster)?;
+    if engine.is_model() {
+        // The Apache engine rejects the real clock.
+        load::warn_if_uncontained(&scenario);
+    }
     args.deny.apply(&mut scenario.expect);
 
     let progress = progress::start(None, "starting");
@@ -496,9 +515,12 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, CommandError> {
         terminal::print_to_stderr("stopping; signal again to exit at once\n");
     });
 
+    let defaults = SearchOptions::on_engine(engine);
+    let time_limit = args.time_limit.map(|limit| Duration::from_micros(limit.as_micros()));
     let options = SearchOptions {
+        engine: defaults.engine,
         seed: args.seed.or(scenario.seed).unwrap_or(1),
-        time_limit: Duration::from_micros(args.time_limit.as_micros()),
+        time_limit: time_limit.unwrap_or(defaults.time_limit),
         points_max: args.points,
         skip: &args.skip,
         denies_known: args.deny.has_known_issues(),
@@ -519,7 +541,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, CommandError> {
     } else {
         terminal::print(&found.render(args.verbose, &terminal::stdout_style()));
     }
-    write_files(args, &scenario, &target.resolve(&scenario)?, files, &mut found)?;
+    write_files(args, &scenario, &cluster, files, &mut found)?;
     Ok(signal_exit.get().copied().unwrap_or(found.verdict.into()))
 }
 
@@ -548,6 +570,7 @@ fn write_files(
     if let Some(path) = files.save.as_ref().and_then(OutputTarget::file) {
         let file = quote(&path.to_string_lossy());
         let mut words = vec![format!("rehearsal run {file} --allow-commands")];
+        words.extend(args.engine_args().words());
         words.extend(args.hosts.words());
         words.extend(args.import.read.words());
         run.reproduce = words.join(" ");

@@ -14,6 +14,7 @@ use scenario::kafka_variant::KafkaVariant;
 use web::{Backend, Contents};
 
 use crate::diagnostics::exit_of;
+use crate::engine_args::check_model_support;
 use crate::error::CommandError;
 use crate::http::{AuthorizedRequest, HttpServer, Response};
 use crate::library;
@@ -83,6 +84,7 @@ fn load(UiArgs { files, target, .. }: &UiArgs) -> Result<Playground, CommandErro
         [file] if file.extension().is_none_or(|extension| extension == "toml") => {
             let LoadedScenario { scenario, cluster, .. } =
                 target.load_scenario(&file.to_string_lossy(), target.import_cluster()?.as_ref())?;
+            check_model_support(&scenario, &cluster)?;
             Ok(Playground { scenario, cluster, imported: target.files().to_vec() })
         }
         files => {

@@ -16,11 +16,11 @@ impl Scenario {
     /// [`FailureKind::Search`] if the verdict is not [`Verdict::Pass`], and
     /// [`FailureKind::Invalid`] if the scenario has no application or is invalid for its cluster.
     pub fn search(&self) -> Result<Search, ScenarioFailure> {
-        self.cluster()?;
+        let engine = self.engine(&self.cluster()?)?;
         let seed = *seeds_to_run(&self.seeds)?.start();
         let imported = self.target.import(&self.scenario, &self.import_options)?;
         let target = imported.map_or(TargetCluster::FromScenario, TargetCluster::from);
-        let options = SearchOptions { seed, ..SearchOptions::default() };
+        let options = SearchOptions { seed, ..SearchOptions::on_engine(engine) };
         let found = search(&self.scenario, &target, &options)?;
         if found.verdict == Verdict::Pass {
             return Ok(found);

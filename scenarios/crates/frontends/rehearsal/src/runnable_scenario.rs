@@ -336,7 +336,7 @@ impl Scenario {
     }
 
     #[cfg_attr(not(feature = "apache"), expect(unused_variables))]
-    fn engine(&self, cluster: &Cluster) -> Result<Engine, ScenarioError> {
+    pub(crate) fn engine(&self, cluster: &Cluster) -> Result<Engine, ScenarioError> {
         #[cfg(feature = "apache")]
         if let Some(options) = self.apache.clone() {
             return Ok(apache::engine(options.for_scenario(&self.scenario, cluster)?)?);
@@ -376,8 +376,10 @@ impl Scenario {
             kafka_variant.map(|name| format!(" --kafka-version {name}")).unwrap_or_default();
 
         let mut allowed = String::new();
-        if let Some(application) = &self.scenario.application {
+        if self.scenario.commands().is_some() {
             allowed += " --allow-commands";
+        }
+        if let Some(application) = &self.scenario.application {
             for host in &application.allowed_hosts {
                 allowed += &format!(" --allow-host {}", quote(host));
             }

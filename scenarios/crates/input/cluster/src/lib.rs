@@ -5,6 +5,7 @@
 mod dependencies;
 pub mod diagnostic;
 pub mod keys;
+mod log_dirs;
 pub mod migration;
 mod model;
 mod nearest;
@@ -19,13 +20,14 @@ mod values;
 mod versions;
 
 pub use dependencies::Scope;
+pub use log_dirs::LogDirs;
 pub use model::{
     Broker, CLUSTER_ID, CapturedState, ClientSettings, Cluster, Container, DOCKER_HOST, Hardware,
     Host, ImportOptions, LivenessProbe, MIN_IN_SYNC, MYID, Network, PartitionState, Pod, Property,
     PublishedPort, RestartPolicy, StartTime, TIERING_KEYS, Topic, UNCLEAN_ELECTION, Volume,
     ZooKeeper, is_node_specific_key,
 };
-pub use nearest::{did_you_mean, misspelt_key, nearest_names};
+pub use nearest::{did_you_mean, edit_distance, misspelt_key, nearest_names};
 pub use platform::{
     ComposeService, DeploymentStrategy, InvalidVersion, Platform, PlatformKind, Version,
 };

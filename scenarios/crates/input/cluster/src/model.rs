@@ -21,6 +21,7 @@ use zookeeper::config::{ConfigError, ConfigWarning, QuorumPeerConfig, ZooCfgSynt
 use zookeeper::mechanism::Mechanisms;
 use zookeeper::release::ZooKeeperRelease;
 
+use crate::log_dirs::LogDirs;
 use crate::platform::{Platform, Version};
 use crate::secrets::mask_value;
 use crate::startup_failure::StartupFailure;
@@ -870,6 +871,10 @@ impl Broker {
     /// Whether the node serves clients. True for every node except a dedicated controller.
     pub fn is_broker(&self) -> bool {
         !self.is_controller() || self.list("process.roles").any(|role| role == "broker")
+    }
+
+    pub fn log_dirs(&self) -> LogDirs {
+        LogDirs::from_settings(|key| self.property(key).map(|line| &*line.value))
     }
 
     /// The entries of a setting that is a comma-separated list.

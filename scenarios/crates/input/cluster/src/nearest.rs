@@ -6,6 +6,11 @@ const TYPO_EDITS_MAX: usize = 2;
 /// Shorter keys are within [`TYPO_EDITS_MAX`] edits of unrelated words.
 const TYPO_KEY_LENGTH_MIN: usize = 7;
 
+/// The number of insertions, deletions, substitutions and swaps that turn `input` into `name`.
+pub fn edit_distance(input: &str, name: &str) -> usize {
+    strsim::osa_distance(input.get(..INPUT_LENGTH_MAX).unwrap_or(input), name)
+}
+
 /// The names closest to `input`, provided that at most a third of the characters differ.
 pub fn nearest_names<'n>(input: &str, names: impl IntoIterator<Item = &'n str>) -> Vec<&'n str> {
     let input: String = input.chars().take(INPUT_LENGTH_MAX).collect();

@@ -7,7 +7,7 @@ use broker::zk::zookeeper_shell::ShellCommand;
 use kafka_proxy::RequestFault;
 
 use locales::{Message, message};
-use machine::Duration;
+use machine::{Duration, JvmFault};
 use serde::{Deserialize, Serialize};
 
 use crate::admin::AdminAction;
@@ -15,6 +15,7 @@ use crate::node_change::NodeChange;
 use crate::roll::{self, Roll};
 use crate::selector::Selector;
 use crate::time;
+use crate::tool::Tool;
 
 /// A step's action and the nodes that it targets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +29,9 @@ pub struct Action {
     /// The version, configuration or address change applied by `start`, `restart` or `roll`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<Box<NodeChange>>,
+    /// The log directory to whose disk a disk fault or `wipe` is limited.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub directory: Option<String>,
 }
 
 /// The kinds of action: faults, actions that end faults, and admin commands.
@@ -118,10 +122,17 @@ pub enum ActionKind {
     },
     /// Runs an admin tool. Only a few admin commands have a target node.
     Admin(Box<AdminAction>),
+    /// Runs one of Apache's own command-line tools.
+    RunTool(Box<Tool>),
     /// Adds processing time for every input that a node handles, and for every byte of the input.
     ServiceTime {
         per_input: Duration,
         per_byte_nanos: u64,
+    },
+    /// Starts or ends a fault that needs the Apache engine.
+    Jvm {
+        fault: JvmFault,
+        is_on: bool,
     },
     /// Delays all messages from one side to the other until they are released.
     Hold,
@@ -212,7 +223,7 @@ pub enum DiskAction {
 impl Action {
     /// Creates an action that applies to a single set of nodes.
     pub fn new(kind: ActionKind, targets: Selector) -> Self {
-        Self { kind, targets, peers: None, change: None }
+        Self { kind, targets, peers: None, change: None, directory: None }
     }
 
     /// The action that undoes this one, or `None` if it cannot be undone. `step` is the id of the
@@ -224,11 +235,18 @@ impl Action {
             targets: Selector::Victims { step: step.to_owned() },
             peers,
             change: None,
+            directory: self.directory.clone(),
         })
     }
 }
 
 impl ActionKind {
+    /// The tool of a `run-tool` step.
+    pub fn tool(&self) -> Option<&Tool> {
+        let Self::RunTool(tool) = self else { return None };
+        Some(tool)
+    }
+
     /// Whether the action is `start` or `restart`.
     pub fn starts_processes(&self) -> bool {
         matches!(self, Self::Start | Self::Restart)
@@ -239,6 +257,7 @@ impl ActionKind {
         match self {
             Self::Nothing => false,
             Self::Admin(admin) => !admin.command.is_read_only(),
+            Self::RunTool(tool) => !tool.is_read_only(),
             _ => !self.is_repair(),
         }
     }
@@ -272,6 +291,7 @@ impl ActionKind {
                 | Self::Latency { bounds: None }
                 | Self::PacketLoss { per_million: 0 }
                 | Self::Filter { is_on: false, .. }
+                | Self::Jvm { is_on: false, .. }
                 | Self::Disk(
                     DiskAction::SyncLatency { bounds: None }
                         | DiskAction::Resume
@@ -298,6 +318,7 @@ impl ActionKind {
             Self::Latency { .. } => Self::Latency { bounds: None },
             Self::PacketLoss { .. } => Self::PacketLoss { per_million: 0 },
             Self::Filter { filter, .. } => Self::Filter { filter: *filter, is_on: false },
+            Self::Jvm { fault, .. } => Self::Jvm { fault: *fault, is_on: false },
             Self::ClockJump { by } => Self::ClockJump { by: by.saturating_neg() },
             Self::ClockDrift { .. } => Self::ClockDrift { ppm: 0 },
             Self::ServiceTime { .. } => {
@@ -335,6 +356,7 @@ impl ActionKind {
             | Self::Roll(_)
             | Self::ZooKeeperShell(_)
             | Self::Nothing
+            | Self::RunTool(_)
             | Self::Admin(_) => return None,
         })
     }
@@ -362,7 +384,10 @@ impl ActionKind {
     pub fn has_targets(&self) -> bool {
         match self {
             Self::Admin(admin) => admin.command.has_target(),
-            other => !matches!(other, Self::HealAll | Self::ZooKeeperShell(_) | Self::Nothing),
+            other => !matches!(
+                other,
+                Self::HealAll | Self::ZooKeeperShell(_) | Self::RunTool(_) | Self::Nothing
+            ),
         }
     }
 
@@ -402,6 +427,7 @@ impl ActionKind {
                 request_fault_message(*fault, &request)
             }
             Self::Admin(admin) => admin.command.message(nodes),
+            Self::RunTool(tool) => message!("run-tool", "run {tool}", tool = tool.name),
             Self::AddMembers { group, .. } => {
                 message!("add-members", "add {@nodes} to group {group}")
             }
@@ -446,6 +472,18 @@ impl ActionKind {
             }
             Self::CorruptPacket => message!("corrupt-packet", "corrupt a packet from {@nodes}"),
             Self::Filter { filter, is_on } => filter.message(*is_on, nodes),
+            Self::Jvm { fault: JvmFault::ThreadStalls, is_on: true } => {
+                message!("stall-threads", "stall threads on {@nodes}")
+            }
+            Self::Jvm { fault: JvmFault::ThreadStalls, is_on: false } => {
+                message!("stop-stalling-threads", "stop stalling threads on {@nodes}")
+            }
+            Self::Jvm { fault: JvmFault::ShortWrites, is_on: true } => {
+                message!("short-writes", "enable short socket writes on {@nodes}")
+            }
+            Self::Jvm { fault: JvmFault::ShortWrites, is_on: false } => {
+                message!("stop-short-writes", "disable short socket writes on {@nodes}")
+            }
             Self::Disk(disk) => disk.message(nodes),
             Self::ClockJump { by } => {
                 let sign = if *by < 0 { '-' } else { '+' };

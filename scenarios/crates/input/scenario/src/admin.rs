@@ -9,8 +9,6 @@ use kraft::controller::{METADATA_VERSION, default_features};
 use locales::{Message, message, verbatim};
 use machine::{Duration, SortedMap};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
-use toml::de::DeValue;
 
 use crate::client_checks::check_bootstrap;
 use crate::client_reader::read_bootstrap;
@@ -19,7 +17,7 @@ use crate::keys::Keys;
 use crate::limits;
 use crate::node_change::{check_release, read_release};
 use crate::selector::partition_named;
-use crate::table_reader::{TableReader, list, text};
+use crate::table_reader::{TableReader, read_expected_output};
 use crate::table_writer::{Table, Value};
 use crate::topic::{self, SettingsOf};
 
@@ -389,25 +387,6 @@ pub(crate) fn check(admin: &AdminAction, fields: &TableReader<'_>) {
     if let Some(name) = admin.command.topic() {
         topic::check_name(&fields.locate("topic", name.to_owned()), fields.cx);
     }
-}
-
-fn read_expected_output(
-    fields: &mut TableReader<'_>,
-    key: &'static str,
-    about: &str,
-) -> Vec<String> {
-    let value = fields.value(
-        key,
-        about,
-        || json!({ "type": ["string", "array"], "items": { "type": "string" } }),
-    );
-    let Some(value) = value else { return Vec::new() };
-    let values = match value.get_ref() {
-        DeValue::Array(_) => list(value, "`expect-output`", fields.cx),
-        _ => vec![value],
-    };
-    let texts = values.into_iter().filter_map(|value| text(value, "`expect-output`", fields.cx));
-    texts.map(|text| text.value).collect()
 }
 
 fn read_command(verb: &str, fields: &mut TableReader<'_>) -> Option<AdminToolCommand> {

@@ -1,4 +1,4 @@
-//! The `[[clients]]` table: ZooKeeper clients, producers and consumers, each with a workload.
+//! The `[[clients]]` table: ZooKeeper clients, producers, consumers and JVM programs.
 //!
 //! Omitted settings have the defaults of the real ZooKeeper and Kafka clients.
 
@@ -13,6 +13,7 @@ pub use zookeeper::workload::GivesUp;
 
 use crate::client_properties::{ClientProperties, ClientProperty, PropertyValues};
 use crate::file_context::Located;
+use crate::java::JavaProgram;
 use crate::limits;
 use crate::selector::Selector;
 
@@ -97,6 +98,7 @@ pub enum ClientWorkload {
     },
     Produce(ProducerWorkload),
     Consume(ConsumerWorkload),
+    Java(JavaProgram),
 }
 
 /// The load and settings of a producer. `None` means the Kafka producer's default.
@@ -453,6 +455,18 @@ impl ClientWorkload {
             Self::Multi { .. } => "multi",
             Self::Produce(_) => "produce",
             Self::Consume(_) => "consume",
+            Self::Java(_) => "java",
+        }
+    }
+
+    pub fn is_zookeeper(&self) -> bool {
+        !matches!(self, Self::Produce(_) | Self::Consume(_) | Self::Java(_))
+    }
+
+    pub fn java(&self) -> Option<&JavaProgram> {
+        match self {
+            Self::Java(program) => Some(program),
+            _ => None,
         }
     }
 
@@ -525,7 +539,7 @@ impl ClientWorkload {
 }
 
 /// All workloads, with their descriptions for the schema.
-pub(crate) const WORKLOADS: [(&str, &str); 8] = [
+pub(crate) const WORKLOADS: [(&str, &str); 9] = [
     ("write", "Sets the data of a znode repeatedly"),
     ("read", "Reads a znode repeatedly"),
     ("lock", "Holds a ZooKeeper lock"),
@@ -534,6 +548,7 @@ pub(crate) const WORKLOADS: [(&str, &str); 8] = [
     ("multi", "Changes two znodes in one multi transaction"),
     ("produce", "Produces to a topic"),
     ("consume", "Consumes a topic"),
+    ("java", "Runs a JVM program, on the Apache engine only"),
 ];
 
 /// Returns the workload keyword that equals `name`, if there is one.

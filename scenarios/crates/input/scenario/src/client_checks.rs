@@ -46,6 +46,7 @@ pub fn check(client: &ClientEntry, fields: &TableReader<'_>) {
                 check_producer(output, fields);
             }
         }
+        ClientWorkload::Java(_) => {}
         ClientWorkload::Write { path, .. }
         | ClientWorkload::Read { path, .. }
         | ClientWorkload::Lock { path, .. }

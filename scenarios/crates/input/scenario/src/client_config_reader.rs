@@ -9,10 +9,11 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::client::{CONSUMER_PROPERTIES, PRODUCER_PROPERTIES};
-use crate::client_properties::{ClientProperties, ClientProperty};
+use crate::client_properties::{ClientProperties, ClientProperty, PLUG_IN_PROPERTIES};
 use crate::file_context::{FileContext, Located, Span};
 use crate::limits;
 use crate::table_reader::{TableReader, settings};
+use crate::topic::is_other_setting;
 
 /// The property names of producers, or of consumers.
 pub(crate) struct PropertyNames {
@@ -32,7 +33,9 @@ pub(crate) const PRODUCER: &PropertyNames = &PropertyNames {
         ("transaction.timeout.ms", "transaction-timeout"),
         ("transactional.id", "transactional-id"),
     ],
-    of_java: "max.request.size metadata.max.idle.ms",
+    of_java: "
+        compression.gzip.level compression.lz4.level compression.type compression.zstd.level
+        max.request.size metadata.max.idle.ms transaction.two.phase.commit.enable",
 };
 
 pub(crate) const CONSUMER: &PropertyNames = &PropertyNames {
@@ -54,7 +57,8 @@ pub(crate) const CONSUMER: &PropertyNames = &PropertyNames {
 
 /// The properties that both Java clients receive, whether or not the model simulates them.
 const JAVA_COMMON: &str = "
-    auto.include.jmx.reporter client.dns.lookup connections.max.idle.ms enable.metrics.push
+    auto.include.jmx.reporter client.dns.lookup client.id connections.max.idle.ms
+    enable.metrics.push interceptor.classes metric.reporters
     metadata.recovery.rebootstrap.trigger.ms metadata.recovery.strategy metrics.num.samples
     metrics.recording.level metrics.sample.window.ms receive.buffer.bytes reconnect.backoff.max.ms
     reconnect.backoff.ms retry.backoff.max.ms send.buffer.bytes
@@ -97,11 +101,12 @@ impl PropertyNames {
     pub fn check(&self, properties: &ClientProperties, fields: &TableReader<'_>) {
         properties.check(self.simulated, fields);
         let TableReader { cx, span, .. } = fields;
+        let has_plug_in = properties.iter().any(|(name, _)| PLUG_IN_PROPERTIES.contains(&name));
         for (name, value) in properties.other_than(self.simulated) {
             if let Some(key) = self.key_of(name) {
                 cx.error("E0101", span, format!("`{name}` cannot be set as a property"))
                     .help(format!("use the builder's method for `{key}`"));
-            } else if !self.contains(name) {
+            } else if !(self.contains(name) || has_plug_in && may_belong_to_plug_in(name)) {
                 cx.error("E0101", span, format!("no engine uses the property `{name}` here"))
                     .suggest(name, self.all());
             } else if fields.entries().is_empty() {
@@ -114,16 +119,12 @@ impl PropertyNames {
 
 /// The properties that no engine uses. Their values are not kept, because they may be secrets.
 ///
-/// Generated records compress far better than real ones, so compression would hide size limits. The
-/// second group names classes or another cluster, or is decided by the workload. Only librdkafka
-/// has the third.
+/// The first group concerns security or another cluster, or is decided by the workload. Only
+/// librdkafka has the second.
 const IGNORED: &str = "
-    compression.gzip.level compression.lz4.level compression.type compression.zstd.level
-
-    bootstrap.servers client.id config.providers enable.auto.commit interceptor.classes
-    key.deserializer key.serializer metric.reporters partitioner.adaptive.partitioning.enable
-    partitioner.availability.timeout.ms partitioner.class partitioner.ignore.keys security.protocol
-    security.providers transaction.two.phase.commit.enable value.deserializer value.serializer
+    bootstrap.servers config.providers enable.auto.commit key.deserializer key.serializer
+    partitioner.adaptive.partitioning.enable partitioner.availability.timeout.ms partitioner.class
+    partitioner.ignore.keys security.protocol security.providers value.deserializer value.serializer
 
     api.version.request batch.num.messages broker.address.family broker.address.ttl client.rack
     compression.codec compression.level coordinator.query.interval.ms debug enable.auto.offset.store
@@ -163,6 +164,10 @@ fn is_ignored(name: &str) -> bool {
         || IGNORED_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
+fn may_belong_to_plug_in(name: &str) -> bool {
+    !is_ignored(name) && is_other_setting(name, PRODUCER.all().chain(CONSUMER.all()))
+}
+
 /// The cap on timeouts: ten years. `Long.MAX_VALUE` is a common way to disable a timeout.
 const FOREVER_MS: i64 = 10 * 365 * 86_400_000;
 
@@ -183,9 +188,11 @@ pub(crate) fn read_with<T>(
     let mut translated: Vec<(Located<&str>, Translated)> = Vec::new();
     let mut names = Vec::new();
     let mut ignored = Vec::new();
-    for (name, value) in settings(config, "`config`", cx, ["false", "true"], &|_, _| {}) {
+    let written = settings(config, "`config`", cx, ["false", "true"], &|_, _| {});
+    let has_plug_in = written.keys().any(|name| PLUG_IN_PROPERTIES.contains(&name.as_str()));
+    for (name, value) in written {
         let Some(key) = properties.key_of(&name) else {
-            if properties.contains(&name) {
+            if properties.contains(&name) || has_plug_in && may_belong_to_plug_in(&name) {
                 check_java_value(&name, &value, cx);
                 cx.mention(&name, &value.span);
                 for_java.set(&name, value.value);
@@ -292,15 +299,13 @@ fn check_assignor_property(table: &DeTable<'_>, names: &[(String, Span)], cx: &F
     }
 }
 
-/// Each of these properties takes a number or a single word. The Java client checks the rest.
+/// Each of these properties takes a number or a line of text. The Java client checks the rest.
 fn check_java_value(name: &str, value: &Located<String>, cx: &FileContext) {
     let is_number = [".ms", ".bytes", ".size"].iter().any(|unit| name.ends_with(unit));
     if is_number && value.parse::<i64>().is_err() {
         cx.error("E0103", &value.span, format!("`{name}` must be an integer"));
-    } else if !is_number
-        && !value.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_')
-    {
-        cx.error("E0103", &value.span, format!("`{name}` must be a single word"));
+    } else if value.contains(char::is_control) {
+        cx.error("E0103", &value.span, format!("`{name}` must not contain control characters"));
     }
 }
 

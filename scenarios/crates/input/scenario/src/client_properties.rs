@@ -12,6 +12,9 @@ use serde::{Deserialize, Serialize};
 use crate::table_reader::TableReader;
 use crate::table_writer::{Table, Value};
 
+/// The properties that name plug-ins, which may have properties of their own.
+pub const PLUG_IN_PROPERTIES: [&str; 2] = ["interceptor.classes", "metric.reporters"];
+
 /// A client property that the model simulates. The declarations are in [`crate::client`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientProperty {

@@ -14,7 +14,7 @@ use crate::keys::Keys;
 use crate::selector::{self};
 use crate::table_reader::{TableReader, describe, int32};
 use crate::table_writer::{Table, Value};
-use crate::{client_checks, limits, topic};
+use crate::{client_checks, java, limits, topic};
 
 use crate::client::{
     Acks, CONSUMER_PROPERTIES, ClientEntry, ClientWorkload, ConsumerWorkload, GIVES_UP, INTERVAL,
@@ -57,6 +57,8 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClientEntry> {
     let (servers, timeout) = if matches!(work, "produce" | "consume") {
         let addresses = read_bootstrap(fields);
         (addresses.map_or(KnownServers::All, KnownServers::BootstrapServers), None)
+    } else if work == "java" {
+        (KnownServers::All, None)
     } else {
         let timeout = fields
             .duration("session-timeout", "The requested ZooKeeper session timeout (default: 6s)");
@@ -82,6 +84,7 @@ fn read_workload(work: &str, fields: &mut TableReader<'_>) -> Option<ClientWorkl
     match work {
         "produce" => return read_with(PRODUCER, fields, read_produce).map(ClientWorkload::Produce),
         "consume" => return read_with(CONSUMER, fields, read_consume).map(ClientWorkload::Consume),
+        "java" => return java::read(fields).map(ClientWorkload::Java),
         _ => {}
     }
     let valid_path = read_path(fields);
@@ -139,7 +142,7 @@ fn znode_keys(workload: &mut ClientWorkload, keys: &mut Keys<'_, '_>) {
         ClientWorkload::Sequence { every, .. } | ClientWorkload::Multi { every, .. } => {
             interval_key(every, keys)
         }
-        ClientWorkload::Produce(_) | ClientWorkload::Consume(_) => {}
+        ClientWorkload::Produce(_) | ClientWorkload::Consume(_) | ClientWorkload::Java(_) => {}
     }
 }
 
@@ -561,6 +564,7 @@ fn write_workload(work: &ClientWorkload) -> Table {
     match work {
         ClientWorkload::Produce(produce) => return write_producer(produce),
         ClientWorkload::Consume(consume) => return write_consumer(consume),
+        ClientWorkload::Java(program) => return java::write(program),
         ClientWorkload::Write { path, .. }
         | ClientWorkload::Read { path, .. }
         | ClientWorkload::Lock { path, .. }

@@ -17,6 +17,7 @@ use zookeeper::release::ZooKeeperRelease;
 pub use crate::generated_nodes::{ControllerLayout, ServerLists, add_voters, client_address};
 pub use crate::mechanisms::MechanismOverrides;
 
+use crate::classpath::{self, ClasspathEntry};
 use crate::file_context::{FileContext, Located, Span};
 use crate::generated_nodes::{self, set_property};
 use crate::kafka_variant::KafkaVariant;
@@ -67,6 +68,8 @@ pub struct ClusterSection {
     pub kraft_mechanisms: KRaftOverrides,
     /// The feature levels with which KRaft nodes are formatted.
     pub features: SortedMap<String, u16>,
+    /// The plug-ins of the servers, producers and consumers.
+    pub jars: Vec<ClasspathEntry>,
     /// The topics, with the locations of their names.
     pub topics: Vec<Located<Topic>>,
     /// The names of the `best-effort` topics, whose creation may fail.
@@ -680,6 +683,12 @@ fn version_keys(section: &mut ClusterSection, keys: &mut Keys<'_, '_>) {
     .collection(&mut section.features, read_features, |levels| {
         Table::from_iter(levels.iter().map(|(name, level)| (name, u32::from(*level)))).into()
     });
+    keys.key(
+        "jars",
+        "Plug-ins for servers, producers and consumers: `group:artifact:version`, or `.jar` and \
+         `.java` files relative to the scenario. Needs `--engine apache` and `--allow-commands`",
+    )
+    .collection(&mut section.jars, classpath::read, |jars| classpath::write(jars));
     // This comes after `kafka-version`, because it replaces the stated version.
     keys.key(
         "run-on",
@@ -692,7 +701,7 @@ fn setting_keys(section: &mut ClusterSection, keys: &mut Keys<'_, '_>) {
     keys.key("zookeeper-config", "zoo.cfg settings for every ZooKeeper server").collection(
         &mut section.zookeeper_config,
         |fields, _, about| zoo_cfg::read(fields, about),
-        // `zoo.cfg` uses `yes` and `no` for booleans.
+        // `zoo.cfg` uses `yes` and `no` for some booleans.
         |config| write_settings(config, false),
     );
     keys.key(

@@ -27,12 +27,29 @@ fn list_commands(application: &Application) -> String {
 }
 
 impl Scenario {
+    /// Describes the code that the scenario brings along, if any. A setting can name only classes
+    /// from `jars`, from Apache's release and from the JDK.
+    pub fn commands(&self) -> Option<String> {
+        let mut parts = Vec::from_iter(self.application.as_deref().map(list_commands));
+        let mut java = Vec::from_iter(self.cluster_section.jars.iter().map(ToString::to_string));
+        for program in self.clients.iter().filter_map(|client| client.work.java()) {
+            java.push(program.main.clone());
+            java.extend(program.jars.iter().map(ToString::to_string));
+        }
+        if !java.is_empty() {
+            let code = escape_control_chars(&java.join("`, `"));
+            parts.push(format!("`{code}` (with `--engine apache`)"));
+        }
+        if parts.is_empty() { None } else { Some(parts.join(", ")) }
+    }
+
     /// W0613, if running the scenario would execute commands on this machine.
     pub fn commands_warning(&self) -> Option<Diagnostic> {
-        let application = self.application.as_ref()?;
+        let commands = self.commands()?;
+        let span = self.application.as_ref().map_or(&self.name.span, |table| &table.span);
         let cx = FileContext::of(&self.source);
-        let message = format!("this scenario runs commands: {}", list_commands(application));
-        cx.warn("W0613", &application.span, message)
+        let message = format!("this scenario runs commands: {commands}");
+        cx.warn("W0613", span, message)
             .help("they run only under `rehearsal test` or with `--allow-commands`");
         cx.take_sorted().pop()
     }
@@ -41,9 +58,9 @@ impl Scenario {
     /// The scenario would execute commands. The error shows them, and `help` says how to allow
     /// them.
     pub fn reject_commands(&self, help: &str) -> Result<(), ScenarioError> {
-        let Some(application) = &self.application else { return Ok(()) };
+        let Some(commands) = self.commands() else { return Ok(()) };
         let file = &self.source.file;
-        let message = format!("`{file}` would run commands: {}", list_commands(application));
+        let message = format!("`{file}` would run commands: {commands}");
         Err(ScenarioError::in_file(file, message).with_help(help))
     }
 }

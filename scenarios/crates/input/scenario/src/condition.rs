@@ -208,6 +208,26 @@ pub enum ComparisonOperator {
 }
 
 impl Condition {
+    /// Whether the condition needs to know more about any of these nodes than whether it runs.
+    pub fn needs_roles_of(&self, nodes: &[String]) -> bool {
+        match self {
+            Self::Not(inner) | Self::Believed(inner) => inner.needs_roles_of(nodes),
+            Self::All(parts) | Self::Any(parts) => {
+                parts.iter().any(|part| part.needs_roles_of(nodes))
+            }
+            Self::Is {
+                selector: Selector::Nodes(_),
+                predicate: Predicate::Role(NodeState::Up | NodeState::Down),
+                ..
+            } => false,
+            _ => {
+                let mut is_found = false;
+                self.clone().visit_selectors(&mut |selector| is_found |= selector.may_match(nodes));
+                is_found
+            }
+        }
+    }
+
     /// `done(step)`
     pub fn done(step: &str) -> Self {
         Self::Done(step.to_owned())

@@ -107,6 +107,12 @@ impl Expectations {
         self.recovery_phase.iter().flat_map(|phase| &phase.probes).any(|probe| probe == client)
     }
 
+    /// The conditions of `eventually`, `always`, `never` and `finally`.
+    pub fn conditions(&self) -> impl Iterator<Item = &StatedCondition> {
+        let windowed = self.eventually.iter().chain(&self.always).chain(&self.never);
+        windowed.map(|(stated, _)| stated).chain(&self.finally)
+    }
+
     /// The goals of `recovers` and of `recovery-phase`.
     pub fn recovery_goals(&self) -> impl Iterator<Item = &ExpectedRecovery> {
         self.recovery.iter().chain(self.recovery_phase.iter().map(|phase| &phase.goal))
@@ -731,6 +737,11 @@ fn read_loss(fields: &mut TableReader<'_>) -> Option<WrittenLoss> {
 pub(crate) fn parse_client_work(lexer: &mut Lexer<'_>) -> Parse<(&'static str, Vec<String>)> {
     let word = lexer.take_word("a client operation such as `produce(orders)`", "E0203")?;
     let work = match workload_named(&word) {
+        Some("java") => {
+            let message = "the operations of a `java` client are not observed";
+            lexer.cx.error("E0203", &word.span, message).help("use its `expect-output` instead");
+            return Err(SyntaxError);
+        }
         Some(work) => work,
         None if word.value == "session" => "session",
         None if word.value == "commit" => "commit",

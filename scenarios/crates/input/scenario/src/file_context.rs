@@ -8,6 +8,7 @@
 use std::cell::RefCell;
 use std::fmt;
 use std::ops::{Deref, Range};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use cluster::diagnostic::{CallSite, Diagnostic, Severity};
@@ -150,6 +151,12 @@ impl FileContext {
     pub fn of(source: &Source) -> Self {
         let call_sites = source.call_sites.clone();
         Self { call_sites, ..Self::new(&source.file, source.text.clone()) }
+    }
+
+    /// Resolves a path that is relative to the scenario file.
+    pub(crate) fn absolute_path(&self, path: &Path) -> PathBuf {
+        let path = Path::new(&self.file).parent().unwrap_or(Path::new("")).join(path);
+        std::path::absolute(&path).unwrap_or(path)
     }
 
     /// Returns the source file, with the locations recorded so far.

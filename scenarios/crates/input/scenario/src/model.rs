@@ -12,6 +12,7 @@ use crate::client::ClientEntry;
 use crate::cluster_section::{self, ClusterSection};
 use crate::expect::Expectations;
 use crate::file_context::{Located, Source};
+use crate::java::JavaProgram;
 use crate::step::StepEntry;
 
 /// A cluster, its clients, a timeline and expectations.
@@ -71,6 +72,11 @@ impl Scenario {
             });
         }
         Some(cluster)
+    }
+
+    /// The `java` clients, with their ids.
+    pub fn java_clients(&self) -> impl Iterator<Item = (&Located<String>, &JavaProgram)> {
+        self.clients.iter().filter_map(|client| Some((&client.id, client.work.java()?)))
     }
 
     /// Whether the scenario consists of guest programs, and has no `[cluster]`.

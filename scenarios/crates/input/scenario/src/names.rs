@@ -18,6 +18,7 @@ use crate::cluster_section::{ServerSource, nodes_matching};
 use crate::file_context::{FileContext, Located, Span};
 use crate::generated_nodes::ServerLists;
 use crate::references::{self, NameReference, Owner, ReferenceKind};
+use crate::request::DefaultSenders;
 use crate::selector::{NameKind, NodeState, Selector, is_pattern, is_zone, matches_pattern};
 use crate::step::StepTime;
 
@@ -32,12 +33,16 @@ pub struct ScenarioNames {
     /// The KRaft controllers of a migrating cluster, in which `servers` are the ZooKeeper servers.
     /// Otherwise empty.
     pub migration_controllers: Vec<String>,
+    /// The KRaft controllers that are not brokers.
+    dedicated_controllers: Vec<String>,
     /// The brokers, in the order in which the cluster defines them.
     pub brokers: Vec<String>,
     /// The brokers by configured id. A misconfigured cluster may use an id more than once.
     brokers_by_id: SortedMap<i32, Vec<String>>,
     /// The clients, in the order in which the scenario declares them.
     pub clients: Vec<String>,
+    /// The `java` clients among [`Self::clients`].
+    java_clients: Vec<String>,
     /// The guest programs that a test adds.
     pub guests: Vec<String>,
     /// The nodes of the application.
@@ -67,13 +72,22 @@ impl ScenarioNames {
         let brokers = cluster.brokers.iter().map(|broker| broker.name.clone()).collect();
         let controllers = if cluster.is_migrating() { &cluster.controllers[..] } else { &[] };
         let migration_controllers = controllers.iter().map(|node| node.name.clone()).collect();
+        let dedicated_controllers =
+            cluster.controllers.iter().map(|node| node.name.clone()).collect();
         let mut brokers_by_id: SortedMap<i32, Vec<String>> = SortedMap::new();
         for broker in &cluster.brokers {
             if let Some(id) = broker.id() {
                 brokers_by_id.entry(id).or_default().push(broker.name.clone());
             }
         }
-        Self { servers, migration_controllers, brokers, brokers_by_id, ..Self::default() }
+        Self {
+            servers,
+            migration_controllers,
+            dedicated_controllers,
+            brokers,
+            brokers_by_id,
+            ..Self::default()
+        }
     }
 
     fn controllers(&self) -> &Vec<String> {
@@ -88,6 +102,7 @@ impl ScenarioNames {
         let scenario = &*scenario.with_members();
         let mut names = Self {
             clients: scenario.clients.iter().map(|client| client.id.value.clone()).collect(),
+            java_clients: scenario.java_clients().map(|(id, _)| id.value.clone()).collect(),
             guests: scenario.guests.iter().map(|guest| guest.value.clone()).collect(),
             topics: topics(scenario, cluster),
             declared_hosts: scenario.hosts.keys().cloned().collect(),
@@ -183,20 +198,28 @@ impl ScenarioNames {
     pub fn senders(&self, pattern: &str) -> Vec<String> {
         let mut nodes = self.nodes(pattern);
         nodes.retain(|node| {
-            self.instances.contains(node) || self.client_topics.iter().any(|(id, _)| id == node)
+            self.instances.contains(node)
+                || self.java_clients.contains(node)
+                || self.client_topics.iter().any(|(id, _)| id == node)
         });
         nodes
     }
 
-    /// The senders that a request's `from` names. Brokers only match if no client does, or if only
+    /// The senders that a request's `from` names. Servers only match if no client does, or if only
     /// servers use the API, so that `Fetch` from `*` does not include replication.
-    pub fn senders_of(&self, pattern: &str, is_between_servers: bool) -> Vec<String> {
+    pub fn senders_of(&self, pattern: &str, default: DefaultSenders) -> Vec<String> {
         let clients = self.senders(pattern);
-        if !is_between_servers && (pattern == "*" || !clients.is_empty()) {
+        if default == DefaultSenders::Clients && (pattern == "*" || !clients.is_empty()) {
             return clients;
         }
         let mut nodes = self.nodes(pattern);
-        nodes.retain(|node| self.is_broker(node) || self.migration_controllers.contains(node));
+        // During a migration, controllers also use the APIs of brokers.
+        let controllers = if pattern == "*" && default == DefaultSenders::Brokers {
+            &self.migration_controllers
+        } else {
+            &self.dedicated_controllers
+        };
+        nodes.retain(|node| self.is_broker(node) || controllers.contains(node));
         nodes
     }
 
@@ -208,6 +231,7 @@ impl ScenarioNames {
             Selector::Named(NameKind::ClientWithSession, pattern) => {
                 let mut clients = self.clients(pattern);
                 clients.retain(|id| !self.client_topics.iter().any(|(client, _)| client == id));
+                clients.retain(|id| !self.java_clients.contains(id));
                 clients
             }
             Selector::Named(NameKind::Host, pattern) => self.on_hosts(&self.hosts(pattern)),
@@ -312,6 +336,10 @@ fn topics(scenario: &Scenario, cluster: &Cluster) -> SortedMap<String, Option<i3
         }
     }
 
+    for topic in scenario.steps.iter().filter_map(|step| step.action.kind.tool()?.defined_topic()) {
+        topics.insert(topic.to_owned(), None);
+    }
+
     // Kafka creates topics automatically by default. Here the setting must be explicit, because an
     // unknown topic is more likely to be a typo.
     let config = &scenario.cluster_section.kafka_config;
@@ -323,11 +351,12 @@ fn topics(scenario: &Scenario, cluster: &Cluster) -> SortedMap<String, Option<i3
         }
     }
 
-    if scenario.clients.iter().any(|client| client.work.is_transactional()) {
+    let has_java_client = scenario.java_clients().next().is_some();
+    if has_java_client || scenario.clients.iter().any(|client| client.work.is_transactional()) {
         topics.insert(broker::topic_names::TRANSACTION_STATE.to_owned(), None);
     }
     // The first member of a group makes a broker create this topic.
-    if scenario.clients.iter().any(|client| client.work.group().is_some()) {
+    if has_java_client || scenario.clients.iter().any(|client| client.work.group().is_some()) {
         topics.insert("__consumer_offsets".to_owned(), None);
     }
     topics
@@ -623,9 +652,9 @@ impl NameChecker<'_> {
                 let report = self.cx.error("E0301", span, format!("no broker has the id {id}"));
                 report.help(format!("the configured broker ids are {ids:?}"));
             }
-            ReferenceKind::Sender if names.senders_of(name, false).is_empty() => {
+            ReferenceKind::Sender if names.senders_of(name, DefaultSenders::Clients).is_empty() => {
                 let message =
-                    format!("`{name}` is not a Kafka client, a broker or the application");
+                    format!("`{name}` is not a Kafka client, a Kafka server or the application");
                 let senders = names.senders("*");
                 self.cx
                     .error("E0301", span, message)
@@ -706,9 +735,11 @@ impl NameChecker<'_> {
             | ReferenceKind::ClientWithWorkload(_)
             | ReferenceKind::ClientWithSetting(_)
             | ReferenceKind::ClientWithSession => self.check_client(reference),
-            // The consumer groups of an application or a guest are only known at run time.
+            // The consumer groups of the user's own code are only known at run time.
             ReferenceKind::Group
-                if self.scenario.application.is_some() || !self.scenario.guests.is_empty() => {}
+                if self.scenario.application.is_some()
+                    || !self.scenario.guests.is_empty()
+                    || self.scenario.java_clients().next().is_some() => {}
             ReferenceKind::Group => self.check_group(reference),
             _ => return false,
         }
@@ -784,6 +815,13 @@ impl NameChecker<'_> {
             return;
         };
 
+        if reference.kind == ReferenceKind::Client
+            && let Some(java) = selected.iter().find(|client| client.work.java().is_some())
+        {
+            let message = format!("the operations of `java` client `{}` are not counted", java.id);
+            self.cx.error("E0314", span, message).help("use its `expect-output` instead");
+        }
+
         let mut workloads = selected.iter().map(|client| &client.work);
         let id = &first.id;
         let does = first.work.keyword();
@@ -799,7 +837,7 @@ impl NameChecker<'_> {
                 ("E0314", format!("client `{}` does not set `{key}`", id.value))
             }
             ReferenceKind::ClientWithSession
-                if !workloads.any(|workload| workload.topic().is_none()) =>
+                if !workloads.any(|workload| workload.is_zookeeper()) =>
             {
                 ("E0315", format!("client `{}` has no ZooKeeper session", id.value))
             }
@@ -901,7 +939,7 @@ impl NameChecker<'_> {
     /// controller.
     fn check_fits_kraft(&self) {
         let section = &self.scenario.cluster_section;
-        for client in self.scenario.clients.iter().filter(|client| client.work.topic().is_none()) {
+        for client in self.scenario.clients.iter().filter(|client| client.work.is_zookeeper()) {
             let message = format!(
                 "client `{}` uses ZooKeeper, which a KRaft cluster does not have",
                 client.id
@@ -1159,7 +1197,7 @@ impl NameChecker<'_> {
 
         let Some(settings) = settings else { return };
         for topic in &section.topics {
-            // Unknown configs were already reported when the topic was read.
+            // Only Kafka can validate the configs that the model does not have.
             if topic.config.keys().all(|key| config::topic_keys().any(|valid| valid == key))
                 && let Err(why) = settings.topic_defaults.with_overrides(&topic.config)
             {

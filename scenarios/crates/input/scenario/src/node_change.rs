@@ -184,7 +184,7 @@ pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Box<NodeChange>> {
     // `remove-config` covers both files. The keys that zoo.cfg does not claim are Kafka's.
     let description = "Properties to remove from server.properties or zoo.cfg";
     let mut removed = fields.texts("remove-config", description);
-    for key in removed.extract_if(.., |key| zoo_cfg::is_supported(key)) {
+    for key in removed.extract_if(.., |key| zoo_cfg::is_known(key)) {
         zoo_cfg::check_changeable(&key, cx);
         change.zookeeper_config.insert(key.value, None);
     }
@@ -201,14 +201,13 @@ pub(crate) fn read(fields: &mut TableReader<'_>) -> Option<Box<NodeChange>> {
         None => SortedMap::new(),
     };
     for key in removed {
+        SettingsOf::Brokers.check_key(&key, cx);
         check_setting(&key, None, &key.span, cx);
         change.kafka_config.insert(key.value, None);
     }
     for (key, Located { value, span }) in settings {
-        if is_broker_key(&key) {
-            check_setting(&key, Some(&value), &span, cx);
-            change.kafka_config.insert(key, Some(value));
-        }
+        check_setting(&key, Some(&value), &span, cx);
+        change.kafka_config.insert(key, Some(value));
     }
 
     if change == NodeChange::default() { None } else { Some(Box::new(change)) }
@@ -232,11 +231,8 @@ pub(crate) fn check(change: &NodeChange, fields: &TableReader<'_>) {
         zoo_cfg::check_changeable(&key, fields.cx);
     }
     for (key, value) in &change.kafka_config {
-        if value.is_some() && !is_broker_key(key) {
-            SettingsOf::Brokers.check_key(&fields.locate("kafka-config", key.clone()), fields.cx);
-        } else {
-            check_setting(key, value.as_deref(), &fields.span, fields.cx);
-        }
+        SettingsOf::Brokers.check_key(&fields.locate("kafka-config", key.clone()), fields.cx);
+        check_setting(key, value.as_deref(), &fields.span, fields.cx);
     }
 }
 
@@ -279,10 +275,16 @@ fn check_setting(key: &str, value: Option<&str>, span: &Span, cx: &FileContext) 
             "a node's id, rack, listeners and directories are fixed; remove this key, or use \
                  `mode` to migrate the node",
         );
-    } else if KafkaRelease::all().flat_map(broker_keys_of).all(|known| known != key) {
+    } else if is_broker_key(key) && key.split('.').any(|word| matches!(word, "ssl" | "sasl")) {
         cx.error("E0108", span, message)
-            .help("simulated nodes ignore this property; remove it to test only the restart");
+            .help("no engine uses TLS or SASL; remove this key to test only the restart");
     }
+}
+
+/// Whether the model's nodes react to a new value for this setting.
+pub(crate) fn is_simulated(key: &str) -> bool {
+    key == PROTOCOL_VERSION
+        || KafkaRelease::all().flat_map(broker_keys_of).any(|known| known == key)
 }
 
 pub(crate) fn write(change: &NodeChange, table: &mut Table) {

@@ -22,13 +22,15 @@ use crate::Scenario;
 use crate::action::{Action, ActionKind};
 use crate::admin::{AdminAction, AdminToolCommand};
 use crate::application::Application;
+use crate::classpath::ClasspathEntry;
 use crate::client::{ClientEntry, ClientWorkload, KnownServers};
 use crate::cluster_section::{KRaftOverrides, KafkaOverrides, ZooKeeperOverrides, client_address};
+use crate::java::JavaProgram;
 use crate::names::ScenarioNames;
-use crate::request::SERVER_APIS;
 use crate::selector::Selector;
 use crate::step::{StepEntry, StepTime};
 use crate::time::{Anchor, TimePoint};
+use crate::tool::Tool;
 
 /// A scenario that is ready to run on one cluster with one seed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,7 +62,13 @@ pub struct Plan {
     /// The feature levels with which KRaft nodes are formatted.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub features: SortedMap<String, u16>,
+    /// The plug-ins of the servers, producers and consumers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub jars: Vec<ClasspathEntry>,
+    /// The clients with a built-in workload.
     pub clients: Vec<Client>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub java_clients: Vec<JavaClient>,
     /// The names of the guest programs that a test adds.
     pub guests: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -92,6 +100,13 @@ pub struct Client {
     pub bootstrap: Vec<String>,
     /// The start time; `None` if a step starts the client.
     pub start: Option<Instant>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JavaClient {
+    pub id: String,
+    pub program: JavaProgram,
+    pub start: Instant,
 }
 
 impl Client {
@@ -166,6 +181,18 @@ pub enum Trigger {
 }
 
 impl Plan {
+    /// Every `jars` list.
+    pub fn classpaths(&self) -> Vec<&[ClasspathEntry]> {
+        let mut lists = vec![self.jars.as_slice()];
+        lists.extend(self.java_clients.iter().map(|client| client.program.jars.as_slice()));
+        lists
+    }
+
+    /// Whether there are guests or `java` clients, whose waits and duplicates are not observed.
+    pub fn has_custom_clients(&self) -> bool {
+        !self.guests.is_empty() || !self.java_clients.is_empty()
+    }
+
     /// All servers and brokers, without duplicates.
     pub fn cluster_nodes(&self) -> impl Iterator<Item = &String> {
         self.servers.iter().filter(|server| !self.brokers.contains(server)).chain(&self.brokers)
@@ -192,6 +219,12 @@ impl Plan {
     pub fn changes_voter_lists(&self) -> bool {
         let mut changes = self.steps.iter().filter_map(|step| step.action.change.as_ref());
         changes.any(|change| change.changes_voters())
+            || self.tools().any(|tool| tool.uses_zookeeper() && tool.has_argument("reconfig"))
+    }
+
+    /// The tools of the `run-tool` steps.
+    pub fn tools(&self) -> impl Iterator<Item = &Tool> {
+        self.steps.iter().filter_map(|step| step.action.kind.tool())
     }
 
     /// Applies the plan's overrides to `base`, the mechanisms of a ZooKeeper server's version.
@@ -250,6 +283,20 @@ pub fn make_plan(scenario: &Scenario, cluster: &Cluster, seed: u64) -> Plan {
         step_times: SortedMap::new(),
     };
     planner.find_step_times();
+
+    let mut clients = Vec::new();
+    let mut java_clients = Vec::new();
+    for client in &scenario.clients {
+        match client.work.java() {
+            None => clients.push(planner.client(client, cluster)),
+            Some(program) => java_clients.push(JavaClient {
+                id: client.id.value.clone(),
+                program: program.clone(),
+                start: Instant::ZERO + client.start.unwrap_or_default(),
+            }),
+        }
+    }
+
     Plan {
         scenario: scenario.name.value.clone(),
         description: scenario.description.clone(),
@@ -259,14 +306,16 @@ pub fn make_plan(scenario: &Scenario, cluster: &Cluster, seed: u64) -> Plan {
         is_moved: scenario.cluster_section.is_moved_to(cluster),
         servers: names.servers.clone(),
         brokers: names.brokers.clone(),
-        topics: cluster.topics.iter().map(Topic::without_tiering).collect(),
+        topics: cluster.topics.iter().map(|topic| planned_topic(topic, scenario)).collect(),
         best_effort_topics: scenario.cluster_section.best_effort_topics.clone(),
         hosts: power_groups(scenario, &names),
         mechanisms: scenario.cluster_section.zookeeper_mechanisms.clone(),
         kafka_mechanisms: scenario.cluster_section.kafka_mechanisms.clone(),
         kraft_mechanisms: scenario.cluster_section.kraft_mechanisms.clone(),
         features: scenario.cluster_section.features.clone(),
-        clients: scenario.clients.iter().map(|client| planner.client(client, cluster)).collect(),
+        jars: scenario.cluster_section.jars.clone(),
+        clients,
+        java_clients,
         guests: names.guests.clone(),
         application: scenario.application.as_deref().cloned(),
         steps: scenario.steps.iter().flat_map(|step| planner.step(step)).collect(),
@@ -282,6 +331,15 @@ pub fn make_plan(scenario: &Scenario, cluster: &Cluster, seed: u64) -> Plan {
         expectations: planner.expectations(),
         not_simulated,
     }
+}
+
+/// An imported topic can be tiered only if the scenario supplies a storage plug-in.
+fn planned_topic(topic: &Topic, scenario: &Scenario) -> Topic {
+    let section = &scenario.cluster_section;
+    let planned = topic.without_tiering();
+    let keeps_tiering = planned.config != topic.config
+        && (!section.jars.is_empty() || section.topics.iter().any(|own| own.name == topic.name));
+    if keeps_tiering { topic.clone() } else { planned }
 }
 
 /// Groups nodes by host. `[hosts]` takes precedence, and all other nodes keep their hosts from the
@@ -419,7 +477,7 @@ impl<'n> Planner<'n> {
             }
             StepTime::Request { request, after } => {
                 let from = request.from.as_deref().unwrap_or("*");
-                let clients = self.names.senders_of(from, SERVER_APIS.contains(&request.api));
+                let clients = self.names.senders_of(from, request.api.default_senders());
                 let pattern = request.pattern.clone();
                 Trigger::OnRequest { pattern, clients, after: *after }
             }
@@ -474,6 +532,7 @@ impl<'n> Planner<'n> {
             targets: self.resolve_names(&action.targets, owner),
             peers,
             change: action.change.clone(),
+            directory: action.directory.clone(),
         }
     }
 
@@ -592,7 +651,7 @@ impl<'n> Planner<'n> {
 /// Whether a client performs the operation that an expected outage names.
 fn performs(client: &ClientEntry, operation: &str) -> bool {
     match operation {
-        "session" => client.work.topic().is_none(),
+        "session" => client.work.is_zookeeper(),
         "commit" => client.work.group().is_some(),
         work => client.work.keyword() == work,
     }

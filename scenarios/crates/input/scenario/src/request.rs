@@ -1,7 +1,7 @@
 //! Steps that are triggered by a request or its response, and the faults injected into such a
 //! request.
 
-use kafka_proxy::frames::APIS_WITH_TOPICS;
+use kafka_proxy::frames::{APIS_WITH_TOPICS, QUORUM_APIS};
 use kafka_proxy::{Moment, RequestFault, RequestPattern, errors};
 use kafka_wire::{Api, error};
 use machine::{Duration, Instant};
@@ -12,7 +12,7 @@ use crate::table_reader::TableReader;
 use crate::table_writer::Table;
 
 /// The APIs that brokers send to other servers, and that clients never use.
-pub const SERVER_APIS: [Api; 11] = [
+const SERVER_APIS: [Api; 11] = [
     Api::LeaderAndIsr,
     Api::StopReplica,
     Api::UpdateMetadata,
@@ -26,10 +26,56 @@ pub const SERVER_APIS: [Api; 11] = [
     Api::AssignReplicasToDirs,
 ];
 
+/// An API whose requests a step can match.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RequestApi {
+    Kafka(Api),
+    /// The name of one of the [`QUORUM_APIS`].
+    Quorum(&'static str),
+}
+
+/// The nodes whose requests match if a trigger has no `from`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DefaultSenders {
+    Clients,
+    Brokers,
+    BrokersAndControllers,
+}
+
+impl From<Api> for RequestApi {
+    fn from(api: Api) -> Self {
+        Self::Kafka(api)
+    }
+}
+
+impl RequestApi {
+    fn all() -> impl Iterator<Item = Self> {
+        let of_quorum = QUORUM_APIS.map(|(_, name)| Self::Quorum(name));
+        Api::ALL.iter().copied().map(Self::Kafka).chain(of_quorum)
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Kafka(api) => api.name(),
+            Self::Quorum(name) => name,
+        }
+    }
+
+    pub fn default_senders(self) -> DefaultSenders {
+        match self {
+            Self::Quorum(_) | Self::Kafka(Api::ControllerRegistration) => {
+                DefaultSenders::BrokersAndControllers
+            }
+            Self::Kafka(api) if SERVER_APIS.contains(&api) => DefaultSenders::Brokers,
+            Self::Kafka(_) => DefaultSenders::Clients,
+        }
+    }
+}
+
 /// The `request` or `response` trigger of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequestEntry {
-    pub api: Api,
+    pub api: RequestApi,
     pub pattern: RequestPattern,
     /// The sender: a client, a consumer group, the application or a pattern. `None` matches any
     /// sender.
@@ -42,7 +88,8 @@ pub fn read(fields: &mut TableReader<'_>, moment: Moment) -> Option<Located<Requ
         fields.required_text("api", "The Kafka API, such as Produce, OffsetCommit or EndTxn");
     let from = fields.text(
         "from",
-        "The client, group, application or broker that sends the request (default: any)",
+        "The client, group, application, broker or controller that sends it (default: any \
+         usual sender of the API, but not a tool)",
     );
     let topic = fields.text("topic", "Only match requests for this topic");
     let nth =
@@ -50,9 +97,9 @@ pub fn read(fields: &mut TableReader<'_>, moment: Moment) -> Option<Located<Requ
 
     // Return only after all keys are read, so that the errors in each are reported.
     let name = name?;
-    let Some(api) = Api::ALL.iter().copied().find(|api| api.name() == name.as_str()) else {
+    let Some(api) = RequestApi::all().find(|api| api.name() == name.as_str()) else {
         let report = cx.error("E0106", &name.span, format!("unknown Kafka API `{}`", name.value));
-        report.suggest(&name, Api::ALL.iter().map(|api| api.name()));
+        report.suggest(&name, RequestApi::all().map(RequestApi::name));
         return None;
     };
     if let Some(from) = &from {
@@ -73,7 +120,9 @@ pub fn read(fields: &mut TableReader<'_>, moment: Moment) -> Option<Located<Requ
 
 pub fn check(request: &RequestEntry, fields: &TableReader<'_>) {
     fields.check_range("nth", Some(request.pattern.nth), limits::POSITIVE);
-    if request.pattern.topic.is_some() && !APIS_WITH_TOPICS.contains(&request.api) {
+    if request.pattern.topic.is_some()
+        && !APIS_WITH_TOPICS.map(RequestApi::Kafka).contains(&request.api)
+    {
         let message = format!("{} requests cannot be filtered by topic", request.api.name());
         fields.cx.error("E0101", &fields.text_span("topic"), message).help("remove `topic`");
     }
@@ -82,7 +131,7 @@ pub fn check(request: &RequestEntry, fields: &TableReader<'_>) {
 /// Reads the keys of a request fault. Returns the fault and its duration.
 pub fn read_fault(
     verb: &str,
-    api: Option<Api>,
+    api: Option<RequestApi>,
     fields: &mut TableReader<'_>,
 ) -> Option<(RequestFault, Duration)> {
     fields.require(
@@ -125,8 +174,13 @@ pub fn report_delay(fields: &TableReader<'_>) {
 
 /// Returns the code of the named error. Reports a diagnostic if a broker cannot return that error
 /// for `api`.
-pub fn error_code(name: &Located<String>, api: Api, fields: &TableReader<'_>) -> Option<i16> {
-    let codes = errors::of_api(api).iter().copied();
+pub fn error_code(
+    name: &Located<String>,
+    api: RequestApi,
+    fields: &TableReader<'_>,
+) -> Option<i16> {
+    let codes: &[i16] = if let RequestApi::Kafka(api) = api { errors::of_api(api) } else { &[] };
+    let codes = codes.iter().copied();
     let found = codes.clone().find(|code| error::name(*code) == name.as_str());
     if found.is_none() {
         let message = format!("`{}` cannot be returned for {} requests", name.value, api.name());

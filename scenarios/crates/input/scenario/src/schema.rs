@@ -22,13 +22,10 @@ pub fn schema() -> Value {
     schema["title"] = "rehearsal scenario".into();
     schema["description"] =
         "A cluster, its clients, a timeline of faults and the expected results".into();
-    // Allow any key: real brokers have more settings than are modelled.
-    let mut broker_settings = settings_schema(config::broker_keys());
-    broker_settings["additionalProperties"] = json!({ "$ref": "#/$defs/setting" });
     schema["$defs"] = json!({
         "setting": { "type": ["string", "integer", "boolean", "object"] },
-        "topic-settings": settings_schema(config::topic_keys()),
-        "broker-settings": broker_settings,
+        "topic-settings": settings_schema(config::all_topic_keys()),
+        "broker-settings": settings_schema(config::broker_keys()),
     });
     schema
 }

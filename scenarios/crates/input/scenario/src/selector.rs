@@ -238,6 +238,20 @@ impl Selector {
         }
     }
 
+    /// Whether the selector may match one of these nodes, which have no role in the cluster.
+    pub fn may_match(&self, nodes: &[String]) -> bool {
+        let mut is_found = false;
+        self.map(&mut |part| {
+            is_found |= match part {
+                Self::Nodes(names) => names.iter().any(|name| nodes.contains(name)),
+                Self::InState(..) | Self::Victims { .. } | Self::Peers { .. } => !nodes.is_empty(),
+                _ => false,
+            };
+            None
+        });
+        is_found
+    }
+
     /// Whether any part of the selector selects by host or zone.
     pub fn names_hosts(&self) -> bool {
         let mut is_found = false;

@@ -585,6 +585,25 @@ pub fn entries<'a>(
     entries
 }
 
+pub fn read_expected_output(
+    fields: &mut TableReader<'_>,
+    key: &'static str,
+    about: &str,
+) -> Vec<String> {
+    let value = fields.value(
+        key,
+        about,
+        || json!({ "type": ["string", "array"], "items": { "type": "string" } }),
+    );
+    let Some(value) = value else { return Vec::new() };
+    let values = match value.get_ref() {
+        DeValue::Array(_) => list(value, "`expect-output`", fields.cx),
+        _ => vec![value],
+    };
+    let texts = values.into_iter().filter_map(|value| text(value, "`expect-output`", fields.cx));
+    texts.map(|text| text.value).collect()
+}
+
 fn report_wrong_type(cx: &FileContext, value: SpannedValue<'_>, what: &str, wanted: &str) {
     let found = match value.get_ref() {
         DeValue::String(_) => "a string",

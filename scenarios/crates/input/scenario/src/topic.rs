@@ -224,7 +224,7 @@ pub enum SettingsOf {
 }
 
 impl SettingsOf {
-    /// Reads a table of settings, and reports names that Kafka does not define.
+    /// Reads a table of settings, and reports misspelt names.
     pub fn read(
         self,
         value: SpannedValue<'_>,
@@ -236,26 +236,46 @@ impl SettingsOf {
         })
     }
 
-    /// Reports a setting that Kafka does not define.
+    pub fn is_known(self, name: &str) -> bool {
+        match self {
+            Self::Topics => config::all_topic_keys().any(|known| known == name),
+            Self::RunningBrokers if name.ends_with("er.replication.throttled.rate") => true,
+            Self::Brokers | Self::RunningBrokers => config::is_broker_key(name),
+        }
+    }
+
+    /// Reports a misspelt setting. Other unknown settings are left to the Apache engine.
     pub fn check_key(self, name: &Located<String>, cx: &FileContext) {
+        if self.is_known(name) {
+            return;
+        }
         let (owner, names): (_, Vec<_>) = match self {
-            Self::Topics if config::topic_keys().any(|known| known == name.value) => return,
-            Self::Brokers | Self::RunningBrokers if config::is_broker_key(name) => return,
-            Self::RunningBrokers if name.ends_with("er.replication.throttled.rate") => return,
-            Self::Topics => ("topic", config::topic_keys().collect()),
-            Self::Brokers | Self::RunningBrokers => ("broker", config::broker_keys().collect()),
+            Self::Topics => ("topic", config::all_topic_keys().collect()),
+            Self::Brokers | Self::RunningBrokers => ("broker", config::listed_keys().collect()),
         };
+        if is_other_setting(name, names.iter().copied()) {
+            return;
+        }
         let message = format!("unknown {owner} config `{}`", name.value);
         cx.error("E0108", &name.span, message).label("unknown config").suggest(name, names);
     }
 }
 
-/// The schema of a table with these settings. Keys with dots may also be nested tables.
+/// Whether `name` looks like a setting, but not like a misspelling of one in `known`.
+pub fn is_other_setting<'k>(name: &str, mut known: impl Iterator<Item = &'k str>) -> bool {
+    /// Real settings often differ by a word, but rarely by one as short as `.max`.
+    const TYPO_LETTERS_MAX: usize = 4;
+    name.contains('.')
+        && name.chars().all(|symbol| symbol.is_ascii_alphanumeric() || "._-".contains(symbol))
+        && known.all(|other| cluster::edit_distance(name, other) > TYPO_LETTERS_MAX)
+}
+
+/// The schema of a table of settings. Kafka and its plug-ins have more than these `keys`.
 pub fn settings_schema<'k>(keys: impl Iterator<Item = &'k str>) -> Json {
     let value = json!({ "$ref": "#/$defs/setting" });
     let properties: serde_json::Map<_, _> =
         keys.map(|key| (key.to_string(), value.clone())).collect();
-    json!({ "type": "object", "properties": properties, "additionalProperties": { "type": "object" } })
+    json!({ "type": "object", "properties": properties, "additionalProperties": value })
 }
 
 /// Adds the keys that a topic has in `[cluster]` and in a `create-topic` step.

@@ -13,8 +13,8 @@ use crate::names::IdKind;
 use crate::selector::{self, Selector};
 use crate::table_reader::TableReader;
 use crate::{
-    application, client_reader, cluster_section, group_members, names, references, step, time,
-    time_checks, topic,
+    application, client_reader, cluster_section, directory, group_members, names, references, step,
+    time, time_checks, topic,
 };
 
 impl Scenario {
@@ -103,6 +103,9 @@ pub(crate) fn check_relations(scenario: &Scenario, cluster: Option<&Cluster>, cx
     let expanded = scenario.with_members();
     group_members::check(scenario, &expanded, cx);
     names::check(scenario, &expanded, cluster, cx);
+    if let Some(cluster) = cluster {
+        directory::check(&expanded, cluster, cx);
+    }
     time_checks::check(&expanded, cx);
 }
 

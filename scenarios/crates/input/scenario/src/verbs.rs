@@ -2,8 +2,8 @@
 //! and the reference all follow from that row.
 
 use broker::zk::zookeeper_shell::ShellCommand;
-use kafka_wire::Api;
-use machine::Duration;
+use cluster::LogDirs;
+use machine::{Duration, JvmFault};
 use serde_json::json;
 use toml::de::DeTable;
 
@@ -12,7 +12,7 @@ use crate::file_context::{FileContext, Located, NOWHERE, Span};
 use crate::selector::{self, NameKind, Selector};
 use crate::table_reader::{TableReader, integer, keyword_of, look_up, number};
 use crate::table_writer::{Table, Value};
-use crate::{admin, client_reader, limits, node_change, request, roll, time, topic};
+use crate::{admin, client_reader, limits, node_change, request, roll, time, tool, topic};
 
 /// A value of a step's `do` key.
 pub struct Verb {
@@ -476,6 +476,20 @@ pub static VERBS: &[Verb] = &[
         },
     },
     Verb {
+        name: "stall-threads",
+        description: "Makes threads sleep briefly before some lock acquisitions in Kafka's and \
+             ZooKeeper's classes, to provoke races. Needs `--engine apache`.",
+        targets: Targets::Nodes,
+        keys: VerbKeys::None(ActionKind::Jvm { fault: JvmFault::ThreadStalls, is_on: true }),
+    },
+    Verb {
+        name: "short-writes",
+        description: "Makes sockets accept only part of some writes, as with a full send buffer. \
+             Needs `--engine apache`.",
+        targets: Targets::Nodes,
+        keys: VerbKeys::None(ActionKind::Jvm { fault: JvmFault::ShortWrites, is_on: true }),
+    },
+    Verb {
         name: "set-rate",
         description: "Changes how fast producers send. With `for`, their declared rate returns \
              afterwards.",
@@ -706,6 +720,20 @@ pub static VERBS: &[Verb] = &[
         keys: VerbKeys::None(ActionKind::ZooKeeperShell(ShellCommand::RaiseControllerEpoch)),
     },
     Verb {
+        name: "run-tool",
+        description: "Runs one of Apache's command-line tools, which must exit with code 0 unless \
+             `expect-exit` states another. Needs `--engine apache`.",
+        targets: Targets::None,
+        keys: VerbKeys::Own {
+            read: |fields| Some(ActionKind::RunTool(tool::read(fields)?.into())),
+            write: |kind, table| {
+                let ActionKind::RunTool(tool) = kind else { return false };
+                tool::write(tool, table);
+                true
+            },
+        },
+    },
+    Verb {
         name: "nothing",
         description: "Only names a point in time, such as when a condition becomes true.",
         targets: Targets::None,
@@ -771,7 +799,10 @@ impl ActionKind {
 
 /// Reads the action of a step from its keys. `api` is the API of the request that triggers the
 /// step, if any.
-pub(crate) fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Action> {
+pub(crate) fn read(
+    fields: &mut TableReader<'_>,
+    api: Option<request::RequestApi>,
+) -> Option<Action> {
     fields.require("do", "add an action, such as `do = \"kill\"`");
     let words: Vec<_> = VERBS.iter().map(|verb| (verb.name, verb)).collect();
     let description = "The action: a fault, the end of a fault, or an admin command";
@@ -805,7 +836,29 @@ pub(crate) fn read(fields: &mut TableReader<'_>, api: Option<Api>) -> Option<Act
     } else {
         None
     };
-    Some(Action { kind, targets, peers, change })
+    let directory = read_directory(&kind, fields);
+    Some(Action { kind, targets, peers, change, directory })
+}
+
+/// Corruption is tracked for a whole node, so it would justify losses on the other disks too.
+pub(crate) fn accepts_directory(kind: &ActionKind) -> bool {
+    match kind {
+        ActionKind::Disk(DiskAction::BitRot { .. } | DiskAction::LyingSync { .. }) => false,
+        ActionKind::Disk(_) | ActionKind::Wipe => true,
+        _ => false,
+    }
+}
+
+fn read_directory(kind: &ActionKind, fields: &mut TableReader<'_>) -> Option<String> {
+    if !accepts_directory(kind) {
+        return None;
+    }
+    let description = "Affects only this entry of `log.dirs`, or `metadata.log.dir` \
+                       (default: all disks). Needs `--engine apache`";
+    let written = fields.text("directory", description)?;
+    let directory = LogDirs::normalise(&written.value);
+    fields.cx.mention(&directory, &written.span);
+    Some(directory)
 }
 
 /// Writes the keys that [`read`] reads.
@@ -827,6 +880,9 @@ pub(crate) fn write(action: &Action, table: &mut Table) {
     if let Some(change) = &action.change {
         node_change::write(change, table);
     }
+    if let Some(directory) = &action.directory {
+        table.set("directory", directory);
+    }
 }
 
 /// Validates an action that was built in code rather than read from a file.
@@ -843,6 +899,7 @@ pub(crate) fn check(action: &Action, fields: &TableReader<'_>) {
     match &action.kind {
         ActionKind::Roll(roll) => roll::check(roll, fields),
         ActionKind::Admin(admin) => admin::check(admin, fields),
+        ActionKind::RunTool(tool) => tool::check(tool, fields),
         ActionKind::ZooKeeperShell(
             ShellCommand::Delete { path } | ShellCommand::Set { path, .. },
         ) => {

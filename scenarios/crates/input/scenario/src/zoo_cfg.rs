@@ -1,14 +1,18 @@
 //! The `zookeeper-config` table of a cluster or a step: the settings of `zoo.cfg` that a scenario
 //! may set.
 
+use std::cell::RefCell;
+
+use cluster::keys::ZOOKEEPER_KEYS;
 use machine::SortedMap;
 use serde_json::json;
+use toml::de::DeValue;
 
 use crate::file_context::{FileContext, Located};
 use crate::table_reader::{self, TableReader};
 use crate::topic;
 
-/// The supported keys, apart from the numbered ones.
+/// The keys that the model supports, apart from the numbered ones.
 const KEYS: [&str; 17] = [
     "tickTime",
     "initLimit",
@@ -33,23 +37,39 @@ const KEYS: [&str; 17] = [
 const FIXED_KEYS: [&str; 4] = ["dataDir", "dataLogDir", "clientPort", "clientPortAddress"];
 
 /// Whether the key describes a specific server or group: `server.4`, `group.1` or `weight.9`.
-pub(crate) fn defines_members(key: &str) -> bool {
+pub fn defines_members(key: &str) -> bool {
     key.split_once('.').is_some_and(|(name, number)| {
         matches!(name, "server" | "group" | "weight") && number.parse::<u8>().is_ok()
     })
 }
 
-pub(crate) fn is_supported(key: &str) -> bool {
+/// Whether a scenario may set this key without `--engine apache`.
+pub fn is_modelled(key: &str) -> bool {
     defines_members(key) || KEYS.contains(&key)
 }
 
-/// Returns whether a scenario may set this key, and reports an error if not.
-pub(crate) fn check_key(key: &Located<String>, cx: &FileContext) -> bool {
-    if !is_supported(key) {
-        let message = format!("the zoo.cfg setting `{}` is unknown or not simulated", key.value);
-        cx.error("E0108", &key.span, message).suggest(key, KEYS);
+fn documented_keys() -> impl Iterator<Item = &'static str> {
+    ZOOKEEPER_KEYS.iter().map(|key| key.name)
+}
+
+pub(crate) fn is_known(key: &str) -> bool {
+    is_modelled(key) || documented_keys().any(|name| name == key)
+}
+
+/// How `zoo.cfg` spells a boolean value of this key.
+pub(crate) fn flag_text(key: &str, flag: bool) -> String {
+    if matches!(key, "forceSync" | "leaderServes" | "skipACL") {
+        return if flag { "yes" } else { "no" }.to_owned();
     }
-    is_supported(key)
+    flag.to_string()
+}
+
+/// Reports a misspelt key. The Apache engine looks up any other unknown key in ZooKeeper's jars.
+pub(crate) fn check_key(key: &Located<String>, cx: &FileContext) {
+    if !is_known(key) && cluster::misspelt_key(key, documented_keys()).is_some() {
+        let message = format!("the zoo.cfg setting `{}` is unknown", key.value);
+        cx.error("E0108", &key.span, message).suggest(key, documented_keys());
+    }
 }
 
 /// Reports a key that a step cannot change.
@@ -64,8 +84,7 @@ pub(crate) fn check_changeable(key: &Located<String>, cx: &FileContext) {
 
 fn schema() -> serde_json::Value {
     let mut schema = topic::settings_schema(KEYS.into_iter());
-    let numbered = "^(server|group|weight)\\.[0-9]+$";
-    schema["patternProperties"] = json!({ numbered: { "$ref": "#/$defs/setting" } });
+    schema["additionalProperties"] = json!({});
     schema
 }
 
@@ -78,9 +97,20 @@ pub(crate) fn read(
     let Some(table) = fields.value("zookeeper-config", description, schema) else {
         return SortedMap::new();
     };
-    table_reader::settings(table, "`zookeeper-config`", cx, ["no", "yes"], &|key, value| {
-        if check_key(key, cx) && table_reader::integer(value).is_some() {
+    let flags = RefCell::new(SortedMap::new());
+    let name = "`zookeeper-config`";
+    let mut settings = table_reader::settings(table, name, cx, ["false", "true"], &|key, value| {
+        check_key(key, cx);
+        if let DeValue::Boolean(flag) = value.get_ref() {
+            flags.borrow_mut().insert(key.value.clone(), *flag);
+        } else if is_modelled(key) && table_reader::integer(value).is_some() {
             table_reader::number(value, &format!("`{}`", key.value), cx);
         }
-    })
+    });
+    for (key, flag) in flags.into_inner() {
+        if let Some(setting) = settings.get_mut(&key) {
+            setting.value = flag_text(&key, flag);
+        }
+    }
+    settings
 }

@@ -142,7 +142,8 @@ fn warm_up(plan: &Plan, cluster: &Cluster, real: &mut RealCluster) -> Result<(),
     let mut commands = Vec::new();
     if let Some(broker) = cluster.brokers.first() {
         let list = ["--bootstrap-server", &real.client_address(&broker.name), "--list"];
-        commands.push((tools::TOPICS, list.map(str::to_owned).to_vec()));
+        commands
+            .push((scenario::tool::main_classes("kafka-topics"), list.map(str::to_owned).to_vec()));
     }
     for step in &plan.steps {
         if let ActionKind::Admin(admin) = &step.action.kind {

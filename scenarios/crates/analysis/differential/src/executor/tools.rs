@@ -6,22 +6,9 @@ use std::path::Path;
 
 use kafka_client::{AdminConfig, Command};
 use machine::SortedMap;
+use scenario::tool;
 use serde_json::json;
 
-/// The main class names of each tool across Kafka releases.
-pub const TOPICS: &[&str] = &["org.apache.kafka.tools.TopicCommand", "kafka.admin.TopicCommand"];
-const CONFIGS: &[&str] = &["org.apache.kafka.tools.ConfigCommand", "kafka.admin.ConfigCommand"];
-const REASSIGN_PARTITIONS: &[&str] = &[
-    "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
-    "kafka.admin.ReassignPartitionsCommand",
-];
-const LEADER_ELECTION: &[&str] =
-    &["org.apache.kafka.tools.LeaderElectionCommand", "kafka.admin.LeaderElectionCommand"];
-const CONSUMER_GROUPS: &[&str] = &[
-    "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
-    "kafka.admin.ConsumerGroupCommand",
-];
-const METADATA_QUORUM: &[&str] = &["org.apache.kafka.tools.MetadataQuorumCommand"];
 /// A helper class in `Clients.java`.
 const ADMIN_CLIENT: &[&str] = &["Clients$Reassignment"];
 
@@ -29,15 +16,16 @@ const ADMIN_CLIENT: &[&str] = &["Clients$Reassignment"];
 const REQUEST_TIMEOUT_MAX_MS: u64 = 30_000;
 
 pub fn main_classes(command: &Command) -> &'static [&'static str] {
-    match command {
-        Command::AlterConfig { .. } => CONFIGS,
-        Command::ReassignPartitions { is_admin_client: true, .. } => ADMIN_CLIENT,
-        Command::ReassignPartitions { .. } => REASSIGN_PARTITIONS,
-        Command::ElectLeaders { .. } => LEADER_ELECTION,
-        Command::DeleteGroup { .. } => CONSUMER_GROUPS,
-        Command::DescribeQuorum => METADATA_QUORUM,
-        _ => TOPICS,
-    }
+    let script = match command {
+        Command::AlterConfig { .. } => "kafka-configs",
+        Command::ReassignPartitions { is_admin_client: true, .. } => return ADMIN_CLIENT,
+        Command::ReassignPartitions { .. } => "kafka-reassign-partitions",
+        Command::ElectLeaders { .. } => "kafka-leader-election",
+        Command::DeleteGroup { .. } => "kafka-consumer-groups",
+        Command::DescribeQuorum => "kafka-metadata-quorum",
+        _ => "kafka-topics",
+    };
+    tool::main_classes(script)
 }
 
 /// Builds the tool's arguments and writes the files that they refer to. `files` is the path of

@@ -18,7 +18,7 @@ const FOCUSED: [u64; 5] = [0, 2, 3, 4, 6];
 /// A prime, so that most numbers of shards get the same mix.
 const PERIOD: u64 = 7;
 
-const FAILURES: [ChaosFault; 6] = [
+pub(super) const FAILURES: [ChaosFault; 6] = [
     ChaosFault::Kill,
     ChaosFault::Stop,
     ChaosFault::PowerLoss,
@@ -79,7 +79,7 @@ pub(super) fn scenario(
     }
 
     let builder = match subsystem {
-        Subsystem::Quorum => busy_quorum(kafka_variant, seed),
+        Subsystem::Quorum => busy_quorum(kafka_variant, true, seed),
         Subsystem::Replication => one_partition(None, kafka_variant, seed),
         Subsystem::Groups => one_partition(Some(workload::consumer_group), kafka_variant, seed),
         Subsystem::Transactions => {
@@ -128,14 +128,14 @@ fn one_partition(workload: Option<AddWorkload>, kafka_variant: KafkaVariant, see
 
 /// Three voters that have uncommitted writes whenever a fault strikes, and that need snapshots to
 /// catch up. An idle KRaft leader writes no-op records.
-fn busy_quorum(kafka_variant: KafkaVariant, seed: u64) -> Builder {
+pub(super) fn busy_quorum(kafka_variant: KafkaVariant, is_dynamic: bool, seed: u64) -> Builder {
     let rng = &mut stream(seed, "cluster");
     let section = cluster().brokers(1).kafka_version(kafka_variant.version.name());
     if kafka_variant.is_kraft {
         let section = section
             .controllers(3)
-            .dynamic_voters(true)
-            .spare_controllers(1)
+            .dynamic_voters(is_dynamic)
+            .spare_controllers(u64::from(is_dynamic))
             .kafka_config("metadata.max.idle.interval.ms", rng.between(50, 500));
         return Builder::new("chaos").cluster(workload::with_quorum_settings(section, rng));
     }

@@ -17,6 +17,7 @@
 //! The result is an ordinary scenario, which can be run, saved and shrunk like any other.
 
 mod aimed;
+mod apache;
 mod budget;
 mod client_options;
 mod faults;
@@ -31,7 +32,7 @@ mod workload;
 
 use std::borrow::Cow;
 
-use cluster::Cluster;
+use cluster::{Cluster, Version};
 use machine::{Duration, Rng, RngKey, SortedMap, SortedSet};
 use report::sweep_scope::SweepScope;
 use scenario::build::{self, Builder, kill, start, time_of};
@@ -87,6 +88,9 @@ pub enum ChaosSource {
     /// The runs of `KafkaVariant` for some seeds, and small clusters with few kinds of faults for
     /// the others. This is what `sweep` runs without a file.
     Portfolio(KafkaVariant),
+    /// Short runs of small clusters for this release on the Apache engine, with settings and faults
+    /// that the model lacks.
+    Apache(KafkaVariant, Version),
 }
 
 impl ChaosSource {
@@ -157,6 +161,12 @@ impl ChaosSource {
                 let cluster = base.build_cluster(None).expect("the nodes are generated");
                 (Cow::Owned(base), cluster)
             }
+            Self::Apache(kafka_variant, version) => {
+                let mut base = apache::scenario(*kafka_variant, *version, seed)?;
+                let cluster = base.build_cluster(None).expect("the nodes are generated");
+                client_options::vary(&mut base.clients, &cluster, true, seed);
+                (Cow::Owned(base), cluster)
+            }
             Self::Default => generated(&[], None, None)?,
             Self::KafkaVariant(kafka_variant) => {
                 generated(&[], None, variant_before.or(Some(*kafka_variant)))?
@@ -176,9 +186,8 @@ impl ChaosSource {
             chosen => chosen,
         };
 
-        let is_focused = matches!(self, Self::Portfolio(_));
         let scenario =
-            Scenario::try_from(generate(&base, section, &cluster, operation, is_focused, seed)?)?;
+            Scenario::try_from(generate(&base, section, &cluster, operation, self, seed)?)?;
         let problems = scenario.check(&cluster);
         if problems.is_empty() { Ok((scenario, cluster)) } else { Err(problems.into()) }
     }
@@ -198,7 +207,7 @@ fn generate(
     mut section: ChaosSection,
     cluster: &Cluster,
     operation: Option<Operation>,
-    is_focused: bool,
+    source: &ChaosSource,
     seed: u64,
 ) -> Result<Builder, ScenarioError> {
     let written_names = ScenarioNames::new(base, cluster);
@@ -232,8 +241,15 @@ fn generate(
     };
 
     let mut swarm = Swarm::new(base, &section, &names, seed);
-    if is_focused || budget.is_some() {
+    let is_apache = matches!(source, ChaosSource::Apache(..));
+    if is_apache || matches!(source, ChaosSource::Portfolio(_)) || budget.is_some() {
         swarm.focus_on(section.faults, &names);
+    }
+    if is_apache {
+        // The faults have half the usual time, and a listed topic deletion always takes place.
+        swarm.count = swarm.count.div_ceil(2);
+        swarm.deleted_topic = deleted_topic(base, &swarm.faults);
+        swarm.faults.retain(|fault| *fault != ChaosFault::DeleteTopic);
     }
     let voters = match base.cluster_section.source {
         ServerSource::Controllers { voters, .. } => names.servers.len().min(voters as usize),
@@ -248,13 +264,17 @@ fn generate(
     let lost = if base.application.is_some() || operation.is_some() || budget.is_some() {
         Vec::new()
     } else {
-        swarm.choose_lost_nodes(&names, voters)
+        // A loss doubles the cost of a short run, which must wait for every timeout to detect it.
+        swarm.choose_lost_nodes(&names, voters, if is_apache { 12 } else { 3 })
     };
     let generator = FaultGenerator::new(&swarm, &names, cluster, &base.clients, healed_at);
-    let Timeline { faults, replaced_disk } = match budget {
+    let Timeline { mut faults, replaced_disk } = match budget {
         Some(_) => budget::timeline(&episodes, &generator, &names),
         None => generator.generate(&lost),
     };
+    if is_apache {
+        faults.extend(apache::faults(&swarm, &names, base, cluster, &lost));
+    }
 
     let kinds: SortedSet<&str> = faults.iter().map(|fault| fault.kind).collect();
     let kinds = kinds.into_iter().collect::<Vec<_>>().join(", ");
@@ -610,11 +630,11 @@ impl Swarm {
         self.fails_server_requests = true;
     }
 
-    /// Chooses the permanently lost nodes, in one third of the seeds. At least one broker and a
+    /// Chooses the permanently lost nodes, in one of `one_in` seeds. At least one broker and a
     /// majority of the initial voters always remain.
-    fn choose_lost_nodes(&self, names: &ScenarioNames, voters: usize) -> Vec<String> {
+    fn choose_lost_nodes(&self, names: &ScenarioNames, voters: usize, one_in: u64) -> Vec<String> {
         let mut rng = stream(self.seed, "lost");
-        if !rng.random_ratio(1, 3) {
+        if !rng.random_ratio(1, one_in) {
             return Vec::new();
         }
 

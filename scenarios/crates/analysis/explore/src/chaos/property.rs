@@ -94,8 +94,9 @@ impl RunRequirements {
         lost: &[String],
     ) -> Builder {
         let mut expect = self.expect.clone();
-        // Without clients, this would claim `outage = []`, which cannot be evaluated for guests.
-        expect.lists_outages |= scenario.guests.is_empty() || !scenario.clients.is_empty();
+        // Without built-in clients, this claims `outage = []`, which custom clients cannot meet.
+        let has_custom = !scenario.guests.is_empty() || scenario.java_clients().next().is_some();
+        expect.lists_outages |= !has_custom || !operations(&scenario).is_empty();
         // A window that lasts to the end of the scenario also lasts to the end of a longer run.
         for (_, window) in expect.always.iter_mut().chain(&mut expect.never) {
             if window.to == TimePoint::after_start(self.duration) {
@@ -140,10 +141,9 @@ fn has_all_clients(outage: &ExpectedOutage) -> bool {
 /// The keywords of the operations that can have an outage, in alphabetical order.
 fn operations(scenario: &Scenario) -> Vec<&'static str> {
     let mut operations = Vec::new();
-    for client in &scenario.clients {
+    for client in scenario.clients.iter().filter(|client| client.work.java().is_none()) {
         operations.push(client.work.keyword());
-        // A client without a topic is a ZooKeeper client.
-        if client.work.topic().is_none() {
+        if client.work.is_zookeeper() {
             operations.push("session");
         }
     }

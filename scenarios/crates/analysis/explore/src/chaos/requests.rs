@@ -2,11 +2,12 @@
 
 use kafka_client::GroupProtocol;
 use kafka_proxy::errors;
-use kafka_proxy::frames::APIS_WITH_TOPICS;
+use kafka_proxy::frames::{APIS_WITH_TOPICS, QUORUM_APIS};
 use kafka_wire::{Api, error};
 use machine::{Duration, Rng};
+use scenario::RequestApi;
 use scenario::build::{
-    Step, delay_response, drop_request, drop_response, kill, millis, request, return_error,
+    Request, Step, delay_response, drop_request, drop_response, kill, millis, request, return_error,
 };
 use scenario::client::{ClientEntry, ClientWorkload};
 use scenario::selector::Selector;
@@ -60,6 +61,16 @@ pub(super) fn server_step(broker: &str, is_kraft: bool, swarm: &Swarm, rng: &mut
     }
 
     let pattern = request(*rng.choose(&apis).expect("the list is not empty")).from(broker);
+    drop_or_delay(pattern, rng)
+}
+
+/// Generates a fault for the next request of a KRaft election or snapshot transfer.
+pub(super) fn quorum_step(rng: &mut Rng) -> Step {
+    let (_, name) = *rng.choose(&QUORUM_APIS).expect("the list is not empty");
+    drop_or_delay(request(RequestApi::Quorum(name)), rng)
+}
+
+fn drop_or_delay(pattern: Request, rng: &mut Rng) -> Step {
     match rng.below(3) {
         0 => drop_request(pattern),
         1 => drop_response(pattern),

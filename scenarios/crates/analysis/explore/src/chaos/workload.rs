@@ -19,7 +19,7 @@ pub(super) type AddWorkload =
     fn(build::Cluster, &str, &Protocols, &mut Rng) -> (build::Cluster, Vec<Client>);
 
 /// A group of related settings, each with its minimum and maximum value.
-type SettingRanges = &'static [(&'static str, u64, u64)];
+pub(super) type SettingRanges = &'static [(&'static str, u64, u64)];
 
 /// A workload in addition to plain producers and consumers.
 struct OptionalWorkload {
@@ -91,7 +91,7 @@ pub(super) fn default_scenario(
         if kafka_variant.is_some_and(|variant| variant.version.broker.serves_consumers_as_follower)
             && stream(seed, "follower-fetching").random_ratio(1, 6)
         {
-            section = section.racks(3).kafka_config("replica.selector.class", RACK_AWARE_SELECTOR);
+            section = with_follower_fetching(section);
         }
         section = with_settings(section, is_kraft, &mut rng);
         section = with_unusual_settings(section, &mut stream(seed, "unusual-settings"));
@@ -181,8 +181,12 @@ fn with_nodes(mut section: build::Cluster, is_kraft: bool, seed: u64) -> (build:
     (section, broker_count)
 }
 
+pub(super) fn with_follower_fetching(section: build::Cluster) -> build::Cluster {
+    section.racks(3).kafka_config("replica.selector.class", RACK_AWARE_SELECTOR)
+}
+
 /// A topic with up to `replicas` replicas. Some have small segments and a short retention.
-fn random_topic(name: &str, replicas: u64, rng: &mut Rng) -> build::Topic {
+pub(super) fn random_topic(name: &str, replicas: u64, rng: &mut Rng) -> build::Topic {
     // In some seeds, use at most two replicas, so that not every broker has one.
     let replicas = if rng.random_ratio(1, 4) { replicas.min(2) } else { replicas };
     let mut topic = topic(name)
@@ -286,7 +290,7 @@ pub(super) fn with_settings(
 
 /// Adds settings that few operators change but that exercise other code paths, such as small
 /// buffers, small responses and short timeouts. Half of the seeds use some of them.
-fn with_unusual_settings(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
+pub(super) fn with_unusual_settings(mut section: build::Cluster, rng: &mut Rng) -> build::Cluster {
     let groups: [SettingRanges; 10] = [
         &[
             ("replica.fetch.max.bytes", 100, 3_000),
@@ -324,7 +328,7 @@ const EXPIRATIONS: [SettingRanges; 2] = [
 ];
 
 /// Generates values for each group of settings with a probability of 1/`one_in`.
-fn with_some_of(
+pub(super) fn with_some_of(
     mut section: build::Cluster,
     groups: &[SettingRanges],
     one_in: u64,
@@ -346,24 +350,7 @@ fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
     let mut clients = Vec::new();
     for (number, topic) in (1..).zip(topics) {
         let rate = [1, 2, 2, 5, 5, 15][rng.below(6) as usize];
-        let mut strict = produce(topic).rate(rate);
-        if rng.random_ratio(1, 2) {
-            strict = strict.in_flight(1);
-        }
-        if rng.random_ratio(1, 3) {
-            // A non-zero `linger.ms` results in requests with records for several partitions.
-            strict = strict.linger(millis(rng.between(50, 500)));
-        }
-        if rng.random_ratio(1, 3) {
-            strict = strict.request_timeout(secs(rng.between(2, 10)));
-        }
-        if rng.random_ratio(1, 3) {
-            strict = strict.idempotent(true);
-        }
-        if rng.random_ratio(1, 6) {
-            // Batches expire, which forces an idempotent producer to bump its epoch.
-            strict = strict.request_timeout(secs(2)).delivery_timeout(secs(rng.between(3, 10)));
-        }
+        let strict = strict_producer(topic, rate, rng);
         clients.push(client(&format!("producer-{number}")).does(strict));
 
         if rng.random_ratio(1, 3) {
@@ -388,6 +375,29 @@ fn kafka_clients(rng: &mut Rng, topics: &[String]) -> Vec<Client> {
         }
     }
     clients
+}
+
+/// An acks=all producer with random options.
+pub(super) fn strict_producer(topic: &str, rate: u64, rng: &mut Rng) -> Producer {
+    let mut strict = produce(topic).rate(rate);
+    if rng.random_ratio(1, 2) {
+        strict = strict.in_flight(1);
+    }
+    if rng.random_ratio(1, 3) {
+        // A non-zero `linger.ms` results in requests with records for several partitions.
+        strict = strict.linger(millis(rng.between(50, 500)));
+    }
+    if rng.random_ratio(1, 3) {
+        strict = strict.request_timeout(secs(rng.between(2, 10)));
+    }
+    if rng.random_ratio(1, 3) {
+        strict = strict.idempotent(true);
+    }
+    if rng.random_ratio(1, 6) {
+        // Batches expire, which forces an idempotent producer to bump its epoch.
+        strict = strict.request_timeout(secs(2)).delivery_timeout(secs(rng.between(3, 10)));
+    }
+    strict
 }
 
 /// Clients with so little traffic that consumer and follower timeouts expire between records.
@@ -598,7 +608,7 @@ pub(super) fn compacted_topic(
 
 /// The topic that `delete-topic` deletes. If the operator does not recreate it in time, its clients
 /// auto-create it.
-fn short_lived_topic(
+pub(super) fn short_lived_topic(
     section: build::Cluster,
     protocols: &Protocols,
     rng: &mut Rng,

@@ -19,7 +19,7 @@ use render::search::{PointOutcome, Search, TriedPoint};
 use report::application::{ApplicationReport, ClientProfile};
 use report::run::{InconclusiveKind, InconclusiveReason, Run, Verdict};
 use runner::interactive::InteractiveRun;
-use runner::{ApplicationOptions, RunObserver, add_cluster_errors};
+use runner::{ApplicationOptions, Engine, RunObserver, add_cluster_errors};
 use scenario::application::Application;
 use scenario::build::{self, Builder};
 use scenario::expect::Expectations;
@@ -40,11 +40,15 @@ const PARTITIONS_MAX: i32 = 100;
 const JOBS_PER_CORE_MAX: f64 = 16.0;
 /// The share of each core that parallel runs on the real clock should use.
 const TARGET_LOAD: f64 = 0.5;
+const MODEL_TIME_LIMIT: Duration = Duration::from_secs(20 * 60);
+const APACHE_TIME_LIMIT: Duration = Duration::from_secs(2 * 3600);
 /// How far the confirmation of a result may exceed the time limit.
 const CONFIRMATION_TIME: Duration = Duration::from_secs(120);
 
 /// The options of a fault search.
 pub struct SearchOptions<'a> {
+    /// The code that the cluster runs, also in the baseline runs.
+    pub engine: Engine,
     /// The seed for every run.
     pub seed: u64,
     /// The time limit for the whole search. If it expires, the result cannot be a pass.
@@ -70,9 +74,17 @@ pub struct SearchOptions<'a> {
 
 impl Default for SearchOptions<'_> {
     fn default() -> Self {
+        Self::on_engine(Engine::Model)
+    }
+}
+
+impl SearchOptions<'_> {
+    /// The default options for an engine.
+    pub fn on_engine(engine: Engine) -> Self {
         Self {
+            time_limit: if engine.is_model() { MODEL_TIME_LIMIT } else { APACHE_TIME_LIMIT },
+            engine,
             seed: 1,
-            time_limit: Duration::from_secs(20 * 60),
             points_max: None,
             skip: &[],
             denies_known: false,
@@ -130,7 +142,7 @@ pub fn default_scenario(
 /// fallback, because the real clock does not sandbox the application and must be chosen explicitly.
 ///
 /// # Errors
-/// Returns an error if the scenario has no application or does not fit the cluster.
+/// Returns an error if the scenario has no application, or does not fit the cluster or the engine.
 pub fn search(
     scenario: &Scenario,
     target: &TargetCluster,
@@ -156,6 +168,8 @@ pub fn search(
         }
         application_of(&mut base).input.records.get_or_insert(RECORDS);
     }
+
+    options.engine.prepare(&plan::make_plan(&base, &cluster, options.seed), &cluster)?;
 
     let cores = parallel::cores();
     // Parallel runs would share the state that the application keeps outside the simulation.
@@ -226,6 +240,10 @@ impl Trial {
 
     /// Whether this run with two instances only shows that they need the same port or file.
     fn has_conflict(&self, with_one_instance: &Self) -> bool {
+        let reasons = &self.run.inconclusive_reasons;
+        if reasons.iter().any(|reason| reason.kind == InconclusiveKind::RealCluster) {
+            return false;
+        }
         let has_loss = self.report().failed_records.contains_key(LOST.name);
         self.run.verdict == Verdict::Inconclusive && !self.was_evaluated()
             || self.report().crashes > with_one_instance.report().crashes && !has_loss
@@ -617,7 +635,7 @@ impl Searcher<'_> {
         let plan = plan::make_plan(scenario, &cluster, self.options.seed);
         let has_shortcuts = !application.is_exact;
         let observer = RunObserver { application, ..RunObserver::default() }.with_report(&plan);
-        let mut running = InteractiveRun::new(plan, &cluster, observer);
+        let mut running = InteractiveRun::on_engine(&self.options.engine, plan, &cluster, observer);
         if running.run_until(machine::Instant::NEVER, &mut |_| is_cancelled()) {
             return None;
         }

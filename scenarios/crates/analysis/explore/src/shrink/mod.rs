@@ -21,7 +21,7 @@ use machine::Duration;
 
 use report::apache_build::ApacheBuild;
 use report::known::ViolationKind;
-use report::run::{Run, Violation};
+use report::run::{ExecutedStep, Run, Violation};
 use runner::Engine;
 use runner::invariant_list::{EXPECT, RECOVERY};
 use scenario::action::ActionKind;
@@ -59,21 +59,26 @@ pub struct ShrinkProgress {
     pub runs: u64,
     /// The number of remaining steps.
     pub steps: usize,
+    /// The CPU time that other processes, such as JVMs, have used for these runs.
+    pub process_cpu_seconds: f64,
 }
 
 /// Which of a run's violations the shrunk scenario must still have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Preserve {
+pub enum Preserve<'a> {
     MainViolation,
     /// The first unmet expectation, even if an invariant was violated before it.
     UnmetExpectation,
+    /// The violation with this id, as a sweep prints it.
+    Id(&'a str),
 }
 
-impl Preserve {
+impl Preserve<'_> {
     fn violation(self, run: &Run) -> Option<&Violation> {
         let mut all = run.violations.iter();
         match (self, run.main_violation()?) {
             (Self::UnmetExpectation, _) => all.find(|violation| violation.is_expectation()),
+            (Self::Id(id), _) => all.find(|violation| violation.identity().to_string() == id),
             (Self::MainViolation, main) if main.is_expectation() => {
                 all.find(|violation| violation.kind == ViolationKind::Unexplained).or(Some(main))
             }
@@ -121,7 +126,7 @@ pub fn shrink_on(
     cluster: &Cluster,
     files: &[PathBuf],
     seed: u64,
-    preserve: Preserve,
+    preserve: Preserve<'_>,
     on_progress: &mut dyn FnMut(ShrinkProgress) -> ControlFlow<()>,
 ) -> Result<ShrunkScenario, ScenarioError> {
     if original.application.as_ref().is_some_and(|application| application.process.has_real_clock) {
@@ -132,8 +137,10 @@ pub fn shrink_on(
 
     let first = engine.rerun(&plan::make_plan(original, cluster, seed), cluster);
     let Some(violation) = preserve.violation(&first).cloned() else {
+        let how =
+            if let Preserve::Id(id) = preserve { format!(" with `{id}`") } else { String::new() };
         let message =
-            format!("the run with seed {seed} does not fail, so there is nothing to shrink");
+            format!("the run with seed {seed} does not fail{how}, so there is nothing to shrink");
         return Err(ScenarioError::in_file(&original.source.file, message)
             .with_help("pass the --seed of a failing run"));
     };
@@ -151,6 +158,7 @@ pub fn shrink_on(
         seed,
         invariant: violation.invariant.clone(),
         runs: 1,
+        process_cpu_seconds: first.statistics.cpu_seconds,
         best: best.clone(),
         violation,
         fingerprint: first.fingerprint,
@@ -174,6 +182,9 @@ pub fn shrink_on(
     } else if shrinker.violation.is_expectation() && is_random {
         shrinker.reduce_faults();
     } else {
+        if matches!(engine, Engine::External(_)) {
+            shrinker.remove_aftermath(&first.steps);
+        }
         shrinker.remove_recovery();
         shrinker.reduce();
     }
@@ -199,13 +210,14 @@ struct Shrinker<'a> {
     /// The name of the invariant that must still be violated.
     invariant: String,
     runs: u64,
+    process_cpu_seconds: f64,
     best: Scenario,
     /// The violation of the last run that failed.
     violation: Violation,
     /// The fingerprint of that run.
     fingerprint: String,
     apache: Option<ApacheBuild>,
-    preserve: Preserve,
+    preserve: Preserve<'a>,
     /// The ids of the steps that had an effect in the last run that failed.
     effective_steps: Vec<String>,
     is_interrupted: bool,
@@ -400,10 +412,16 @@ impl Shrinker<'_> {
         })?;
 
         self.runs += 1;
-        let progress = ShrinkProgress { runs: self.runs, steps: self.best.steps.len() };
+        let progress = ShrinkProgress {
+            runs: self.runs,
+            steps: self.best.steps.len(),
+            process_cpu_seconds: self.process_cpu_seconds,
+        };
         self.is_interrupted = (self.on_progress)(progress).is_break();
         let plan = plan::make_plan(candidate, &cluster, self.seed);
-        Some(self.engine.rerun(&plan, &cluster))
+        let run = self.engine.rerun(&plan, &cluster);
+        self.process_cpu_seconds += run.statistics.cpu_seconds;
+        Some(run)
     }
 
     /// Tries to remove chunks of steps, halving the chunk size down to single steps.
@@ -428,6 +446,23 @@ impl Shrinker<'_> {
             }
             size /= 2;
         }
+    }
+
+    /// Removes everything after the violation at once, which makes all further runs cheaper.
+    fn remove_aftermath(&mut self, executed: &[ExecutedStep]) {
+        let at = self.violation.at;
+        let end = Duration::from_secs(at.as_secs() + 1);
+        if self.invariant == RECOVERY.name || end >= self.best.duration.value {
+            return;
+        }
+        self.try_edit(|scenario| {
+            scenario.duration.value = end;
+            scenario.expect.recovery_phase = None;
+            scenario.clients.retain(|client| client.start.is_none_or(|start| start < end));
+            scenario
+                .steps
+                .retain(|step| executed.iter().any(|run| run.id == *step.id && run.at <= at));
+        });
     }
 
     /// Ends the scenario soon after the violation.

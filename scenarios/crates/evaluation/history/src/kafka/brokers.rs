@@ -1,12 +1,13 @@
 //! The state of one broker, derived from its events.
 
 use broker::event::BrokerEvent;
-use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, Offset};
-use machine::Instant;
+use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, Offset, TopicPartition};
+use machine::{Instant, SortedMap, SortedSet};
 use world::NodeId;
 use zookeeper::event::ClientCnxnEvent;
 use zookeeper::id::SessionId;
 
+use super::log_dirs::ReplicaLocation;
 use super::state_change::DiskDamage;
 use super::{BrokerKey, ControlRequest, KafkaState, MetadataOwner, StateChange};
 
@@ -47,12 +48,16 @@ pub struct ObservedBroker {
     pub metadata_offset: Offset,
     /// Whether the broker detected a clean shutdown when it last loaded its logs.
     pub was_shutdown_clean: bool,
-    /// `log.dirs`
+    /// The first entry of `log.dirs`.
     pub log_dir: String,
+    /// Empty unless this is a real broker with several disks.
+    pub(super) locations: SortedMap<TopicPartition, ReplicaLocation>,
+    /// Those of its several log directories that the current process has stopped using.
+    pub offline_log_dirs: SortedSet<String>,
     /// The highest `metadata.version` that the broker's release supports. Set once a scenario step
     /// changes the release.
     pub metadata_version_max: Option<i16>,
-    /// The damage to the broker's disk since it last loaded its logs.
+    /// The damage to all the broker's disks since it last loaded its logs.
     pub disk_damage: DiskDamage,
     /// Whether the broker's current disk has corrupted data, which any later recovery may discover.
     pub was_disk_corrupted: bool,
@@ -65,6 +70,17 @@ impl ObservedBroker {
     /// It accepts no connections until it has joined the cluster.
     pub fn has_joined(&self) -> bool {
         self.broker_epoch.is_some() || self.is_serving
+    }
+
+    /// The directory that holds the broker's replica of a partition.
+    pub fn log_dir_of(&self, partition: &TopicPartition) -> &str {
+        self.locations.get(partition).map_or(&self.log_dir, |location| &location.directory).as_str()
+    }
+
+    /// The damage to a replica's disk since the broker last loaded that replica.
+    pub fn damage_to(&self, partition: &TopicPartition) -> DiskDamage {
+        let own = self.locations.get(partition).map(|location| location.damage);
+        self.disk_damage.max(own.unwrap_or_default())
     }
 
     pub(super) fn new(node: NodeId, name: &str, id: BrokerId) -> Self {
@@ -91,6 +107,8 @@ impl ObservedBroker {
             metadata_offset: Offset::UNKNOWN,
             was_shutdown_clean: false,
             log_dir: String::new(),
+            locations: SortedMap::new(),
+            offline_log_dirs: SortedSet::new(),
             metadata_version_max: None,
             disk_damage: DiskDamage::Undamaged,
             was_disk_corrupted: false,
@@ -108,6 +126,7 @@ impl ObservedBroker {
         self.is_serving = false;
         self.has_no_free_handler = false;
         self.is_stopping = false;
+        self.offline_log_dirs.clear();
         self.broker_epoch = None;
         self.controller_epoch = None;
         self.last_controller_epoch = ControllerEpoch::default();

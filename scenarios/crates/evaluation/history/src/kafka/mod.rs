@@ -19,6 +19,7 @@ mod cluster_limits;
 mod consumers;
 mod dependencies;
 mod groups;
+mod log_dirs;
 mod metadata;
 mod metadata_log;
 mod migration;
@@ -148,7 +149,7 @@ pub struct KafkaState {
     real_logs: Option<real_logs::RealLogs>,
     controller_epoch: Option<ControllerEpoch>,
     /// Unclean elections that an operator requested and that have not been confirmed yet.
-    unclean_requests: Vec<(ClientKey, Arc<Command>)>,
+    unclean_requests: Vec<(Option<ClientKey>, Arc<Command>)>,
     /// The systems that have owned the metadata, each with the time at which it took over.
     /// ZooKeeper is the owner before the first entry.
     owners: Vec<(Instant, MetadataOwner)>,
@@ -567,6 +568,11 @@ impl KafkaState {
             && broker.was_disk_corrupted
             && (broker.has_unchecked_corruption || disk_damage == DiskDamage::Corrupted);
 
+        let mut locations = std::mem::take(&mut broker.locations);
+        for location in locations.values_mut() {
+            location.damage = location.damage.max(disk_damage);
+        }
+
         if disk_damage != DiskDamage::Undamaged {
             for log in recovered {
                 self.match_topic_id(by, log);
@@ -580,6 +586,11 @@ impl KafkaState {
 
         for (number, partition) in (0..).zip(&mut self.partitions) {
             let key = PartitionKey(number);
+            let location = locations.get(&partition.name);
+            if location.is_some_and(|location| location.is_skipped) {
+                continue;
+            }
+            let disk_damage = location.map_or(disk_damage, |location| location.damage);
             if let Some(log) = recovered.get(&key) {
                 let at = ReplicaKey { broker: by, partition: key };
                 let opened = partition.replica_opened(by, disk_damage, clean_shutdown, log);
@@ -588,6 +599,14 @@ impl KafkaState {
                 partition.mark_lost_from(by, disk_damage, Offset::ZERO);
             }
         }
+
+        // The damage to a skipped replica is discovered by a later process.
+        for location in locations.values_mut() {
+            if !std::mem::take(&mut location.is_skipped) {
+                location.damage = DiskDamage::Undamaged;
+            }
+        }
+        self.brokers[by.index()].locations = locations;
     }
 
     /// The broker that leads in the stored leader epoch, with its high watermark.
@@ -613,8 +632,10 @@ impl KafkaState {
         if let Some((leader, high_watermark)) = leader
             && before != Some(leader)
         {
+            let is_tiered = self.is_tiered(&self.partition(key).name.topic);
+            let partition = &mut self.partitions[key.index()];
             let committed_before = partition.committed.end();
-            let lost = partition.leader_confirmed(leader);
+            let lost = partition.leader_confirmed(leader, is_tiered);
             partition.taint(partition.replicas[leader.index()].epoch, &lost, self.now);
             let committed = partition.committed.end();
             let log_end = partition.replicas[leader.index()].log.end();
@@ -809,6 +830,20 @@ impl KafkaState {
         key
     }
 
+    /// `client` is `None` for a JVM program.
+    pub(super) fn command_sent(&mut self, client: Option<ClientKey>, command: &Arc<Command>) {
+        match &**command {
+            Command::ElectLeaders { unclean: true, .. } => {
+                self.unclean_requests.push((client, command.clone()));
+            }
+            Command::AlterBrokerConfig { config, .. } => self.limits.allow_dynamic_config(config),
+            Command::CreateTopic { topic, assignment, .. } if !assignment.is_empty() => {
+                self.manually_assigned_topics.insert(topic.as_str().into());
+            }
+            _ => {}
+        }
+    }
+
     pub(super) fn on_client_event(&mut self, node: NodeId, event: &KafkaClientEvent) {
         let NodeRole::Client(client) = self.role_of(node) else { return };
         let now = self.moment();
@@ -845,11 +880,7 @@ impl KafkaState {
                 self.on_client_transaction_event(client, event)
             }
             KafkaClientEvent::AdminCommandStarted { command, .. } => {
-                if matches!(**command, Command::ElectLeaders { unclean: true, .. }) {
-                    self.unclean_requests.push((client, command.clone()));
-                } else if let Command::AlterBrokerConfig { config, .. } = &**command {
-                    self.limits.allow_dynamic_config(config);
-                }
+                self.command_sent(Some(client), command);
                 self.clients[index].call_began(now.at);
                 self.clients[index].admin.has_abandoned_request = false;
                 self.changes.push(StateChange::CommandStarted(client, command.clone()));
@@ -866,7 +897,8 @@ impl KafkaState {
                 self.clients[index].call_ended(now);
                 self.clients[index].admin.results.insert(id.clone(), result.clone());
                 if result.exit_code == 0 {
-                    self.unclean_requests.retain(|(by, _)| *by != client || !is_single_attempt);
+                    self.unclean_requests
+                        .retain(|(by, _)| *by != Some(client) || !is_single_attempt);
                     self.changes.push(StateChange::CommandSucceeded(client));
                 }
             }

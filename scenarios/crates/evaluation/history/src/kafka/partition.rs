@@ -391,11 +391,20 @@ impl ObservedPartition {
     }
 
     /// Confirms a leader. Returns the committed and acknowledged batches that it does not have.
-    pub(super) fn leader_confirmed(&mut self, leader: BrokerKey) -> Vec<LostBatch> {
+    pub(super) fn leader_confirmed(
+        &mut self,
+        leader: BrokerKey,
+        is_tiered: bool,
+    ) -> Vec<LostBatch> {
         assert_eq!(self.confirmed_leader, Some(leader), "the caller has set the confirmed leader");
         let epoch = self.replicas[leader.index()].epoch;
         self.add_lossy_leader(leader, LeaderEpoch(epoch.0.saturating_add(1)));
-        let (skipped, start) = self.committed_before_log_of(leader);
+        // A new replica does not copy the records in remote storage. The read-back checks those.
+        let (skipped, start) = if is_tiered {
+            (Vec::new(), self.deleted_before)
+        } else {
+            self.committed_before_log_of(leader)
+        };
 
         // This moves the cursor to the first committed batch that the leader lacks.
         self.find_divergence(leader, Offset(i64::MAX));

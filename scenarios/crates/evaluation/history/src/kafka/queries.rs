@@ -255,7 +255,8 @@ impl KafkaState {
             return 0;
         }
         let replicas = self.brokers.iter().zip(&partition.replicas);
-        let intact = replicas.filter(|(broker, _)| broker.disk_damage != DiskDamage::Wiped);
+        let intact =
+            replicas.filter(|(broker, _)| broker.damage_to(&partition.name) != DiskDamage::Wiped);
         let longest = intact.map(|(_, replica)| replica.log.end()).max();
         let kept = longest.unwrap_or_default().max(partition.deleted_before);
         u64::try_from(partition.committed.end().0 - kept.0).unwrap_or(0)
@@ -278,7 +279,7 @@ impl KafkaState {
         let end = partition.committed.end();
         let replicas = self.brokers.iter().zip(&partition.replicas);
         let complete = replicas.filter(|(_, replica)| replica.log.end() >= end);
-        let damages = complete.map(|(broker, _)| match broker.disk_damage {
+        let damages = complete.map(|(broker, _)| match broker.damage_to(&partition.name) {
             DiskDamage::Corrupted if broker.is_alive && !partition.may_be_corrupt => {
                 DiskDamage::Undamaged
             }
@@ -291,6 +292,12 @@ impl KafkaState {
         });
         end > partition.deleted_before
             && matches!(damages.min(), Some(DiskDamage::PowerLoss | DiskDamage::Corrupted))
+    }
+
+    /// Whether a topic's older records may exist only in remote storage (KIP-405).
+    pub fn is_tiered(&self, topic: &str) -> bool {
+        let value = self.topic_config(topic, "remote.storage.enable");
+        value.is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
     /// Whether the offsets topic is compacted and was never deleted.

@@ -790,7 +790,8 @@ impl Invariant for RetentionTime {
                 }
 
                 let retention = kafka.retention(&partition.name.topic);
-                let may_be_older = cx.state.has_guests && newest == Some(Instant::ZERO);
+                let may_be_older = (cx.state.has_guests || cx.state.has_program_records)
+                    && newest == Some(Instant::ZERO);
                 let reasons = [
                     (may_be_older && retention.is_some(), ExemptionReason::UnknownTimestamp),
                     (may_exceed_retention_bytes(at, to, kafka), ExemptionReason::RetentionBytes),

@@ -554,7 +554,8 @@ fn is_unsynced(
     cx: &InvariantContext<'_>,
 ) -> bool {
     let broker = cx.state.kafka.broker(by);
-    let path = |suffix| format!("{}/{name}/{}.{suffix}", broker.log_dir, base.file_name_prefix());
+    let path =
+        |suffix| format!("{}/{name}/{}.{suffix}", broker.log_dir_of(name), base.file_name_prefix());
     // While the cleaner replaces a segment, a power loss leaves the old file or the new one.
     cx.world.has_unsynced_data(broker.node, &path("log"))
         && cx.world.durable_len(broker.node, &path("swap")).is_none()

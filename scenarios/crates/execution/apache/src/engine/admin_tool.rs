@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use history::NodeEvent;
-use kafka_client::Client;
 use kafka_client::event::KafkaClientEvent;
+use kafka_client::{Client, KafkaClientView};
 use machine::{Context, Input, Instant, Machine};
 
 use crate::clients::split_batches;
@@ -21,7 +21,7 @@ fn to_node_event(mut event: KafkaClientEvent) -> NodeEvent {
 
 impl Machine for AdminTool {
     type Event = NodeEvent;
-    type View = ();
+    type View = Option<KafkaClientView>;
 
     fn handle(&mut self, input: Input, cx: &mut Context<'_, NodeEvent>) {
         cx.with_component("kafka", to_node_event, |cx| self.0.handle(input, cx));
@@ -31,5 +31,7 @@ impl Machine for AdminTool {
         self.0.wake_at()
     }
 
-    fn view(&self) {}
+    fn view(&self) -> Self::View {
+        None
+    }
 }

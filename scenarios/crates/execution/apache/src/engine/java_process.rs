@@ -5,22 +5,32 @@ use std::rc::Rc;
 
 use cluster::Version;
 use history::{NodeEvent, RealEvent};
-use machine::{Context, DiskContents, Duration, Input, Instant, Level, Machine, WallTime};
+use kafka_client::KafkaClientView;
+use machine::{
+    Conn, Context, DiskContents, Duration, Input, Instant, JvmFault, Level, Machine, SortedSet,
+    WallTime,
+};
 use process::Activity;
-use process::hosted::{HostedProcess, Termination};
+use process::hosted::{HostedProcess, Signal, Termination};
 use runner::external::Program;
 
 use super::doubt::Doubt;
 use super::launch::needs_format;
 use super::retry_limiter::{self, RetryLimiter};
 use super::run_state::RunState;
-use crate::observe::jvm::{Finding, JvmObserver};
+use super::settings;
+use super::stalls::{self, Stalls};
+use crate::observe::jvm::{DEADLOCK_LOGGER, Finding, JvmObserver};
 use crate::observe::log_line::{LastError, LogLine};
 use crate::observe::observer::Observed;
 use crate::observe::wire::KafkaConnections;
 
 /// The exit code of a JVM after SIGTERM.
 const TERMINATED: i32 = 143;
+/// The logger name under which `Main.java` reports a missing main class.
+const LAUNCH_LOGGER: &str = "rehearsal.Launch";
+/// The logger name under which `Main.java` reports that a program's shutdown hooks have started.
+const SHUTDOWN_LOGGER: &str = "rehearsal.Shutdown";
 const CPU_SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 
 pub struct JavaProcess {
@@ -39,7 +49,12 @@ struct Monitor {
     node: String,
     program: Program,
     connections: KafkaConnections,
+    /// The connections to unobserved clusters.
+    foreign_connections: SortedSet<Conn>,
     jvm: JvmObserver,
+    stalls: Stalls,
+    awaits_deadlock_check: bool,
+    is_stopping: bool,
     last_error: LastError,
     /// The level of the last log entry, which may continue on further lines.
     level: Level,
@@ -53,7 +68,11 @@ impl JavaProcess {
             node: node.to_owned(),
             program,
             connections: KafkaConnections::default(),
+            foreign_connections: SortedSet::new(),
             jvm: JvmObserver::default(),
+            stalls: Stalls::default(),
+            awaits_deadlock_check: false,
+            is_stopping: false,
             last_error: LastError::default(),
             level: Level::Info,
             events: Vec::new(),
@@ -73,6 +92,9 @@ impl JavaProcess {
         input: Input,
         cx: &mut Context<'_, NodeEvent>,
     ) -> Result<(), Termination> {
+        if std::mem::take(&mut self.run.borrow_mut().is_deadlock_check_due) {
+            return self.check_for_deadlock(cx);
+        }
         while let Some(delayed) = self.limiter.take_due(cx.now()) {
             self.step(delayed, cx)?;
         }
@@ -84,6 +106,26 @@ impl JavaProcess {
             self.monitor.node,
             retry_limiter::DELAY
         ));
+        Ok(())
+    }
+
+    fn check_for_deadlock(&mut self, cx: &mut Context<'_, NodeEvent>) -> Result<(), Termination> {
+        let Some((process, _)) = &mut self.process else { return Ok(()) };
+        // The process may never run again.
+        if matches!(self.monitor.program, Program::Java(_)) {
+            for line in process.take_unfinished_lines() {
+                self.monitor.print(&line);
+            }
+        }
+        process.signal(Signal::SIGWINCH);
+        self.monitor.awaits_deadlock_check = true;
+        self.step(Input::Woke, cx)?;
+        if self.monitor.awaits_deadlock_check {
+            let node = &self.monitor.node;
+            let warning =
+                format!("{node} did not respond to the check for a deadlock at {}", cx.now());
+            self.run.borrow_mut().warnings.insert(warning);
+        }
         Ok(())
     }
 
@@ -101,11 +143,16 @@ impl JavaProcess {
 
         let now = cx.now();
         let wall_time = cx.wall_time();
+        monitor.stalls.switch(cx.has_fault(JvmFault::ThreadStalls), process);
         let result = process.handle(input, cx, &mut |activity, disk| {
             monitor.observe(activity, *version, now, wall_time, disk, run)
         });
         for event in monitor.events.drain(..) {
             cx.emit(event);
+        }
+        if monitor.stalls.begun > 0 {
+            run.thread_stalls += std::mem::take(&mut monitor.stalls.begun);
+            cx.note_injection(JvmFault::ThreadStalls);
         }
 
         // The CPU time is sampled at intervals, and a last time when the process ends.
@@ -121,11 +168,20 @@ impl JavaProcess {
 
 impl Machine for JavaProcess {
     type Event = NodeEvent;
-    type View = ();
+    type View = Option<KafkaClientView>;
 
     fn handle(&mut self, input: Input, cx: &mut Context<'_, NodeEvent>) {
+        self.monitor.is_stopping |= matches!(input, Input::Stop);
+        let was_stopped = self.monitor.is_stopping;
         match self.deliver(input, cx) {
             Ok(()) => {}
+            Err(Termination::Exited(code))
+                if matches!(self.monitor.program, Program::Java(_))
+                    && !(was_stopped && matches!(code, 0 | TERMINATED)) =>
+            {
+                cx.emit(NodeEvent::Real(RealEvent::Exited { code, was_stopped }));
+                cx.exit(code, "the program has ended");
+            }
             Err(Termination::Exited(0 | TERMINATED)) => cx.exit(0, "stopped"),
             Err(Termination::Exited(code)) => {
                 let Monitor { node, program, last_error, .. } = &self.monitor;
@@ -155,7 +211,9 @@ impl Machine for JavaProcess {
         process.wake_at().into_iter().chain(self.limiter.wake_at()).min()
     }
 
-    fn view(&self) {}
+    fn view(&self) -> Self::View {
+        None
+    }
 }
 
 impl Monitor {
@@ -168,10 +226,40 @@ impl Monitor {
         disk: &dyn DiskContents,
         run: &mut RunState,
     ) {
+        if let Activity::Logged(text) | Activity::Printed(text) = activity {
+            run.check_for_missing_class(&self.node, &self.program, text, now);
+        }
+        if let Activity::Logged(text) = activity
+            && let Some(line) = LogLine::parse(text)
+        {
+            if line.logger == DEADLOCK_LOGGER {
+                self.awaits_deadlock_check = false;
+            } else if line.logger == stalls::LOGGER && self.stalls.on_log_line(&line, now).is_none()
+            {
+                run.fail(now, format!("{} {}", self.node, line.message));
+            }
+        }
+
         let mut log_line = None;
         match (activity, &self.program) {
             // A client prints its events, which its observer parses.
             (Activity::Printed(_), Program::Client(_)) => {}
+            (Activity::Printed(text), Program::Java(_)) => self.print(text),
+            (Activity::Logged(text), Program::Java(_)) => {
+                match LogLine::parse(text) {
+                    Some(LogLine { logger: LAUNCH_LOGGER, message, .. }) => {
+                        let hint = "check `main` and `jars`";
+                        run.fail(now, format!("{} cannot start: {message}; {hint}", self.node));
+                    }
+                    Some(LogLine { logger: SHUTDOWN_LOGGER, .. }) if !self.is_stopping => {
+                        self.events.push(NodeEvent::Real(RealEvent::ShutdownBegan));
+                    }
+                    Some(LogLine { level: "ERROR", message, .. }) => self.print(message),
+                    // Stack frames and configuration dumps are indented.
+                    None if !text.is_empty() && !text.starts_with('\t') => self.print(text),
+                    line => self.log(text, line.as_ref()),
+                }
+            }
             (Activity::Logged(text) | Activity::Printed(text), _) => {
                 log_line = LogLine::parse(text);
                 self.log(text, log_line.as_ref());
@@ -180,7 +268,12 @@ impl Monitor {
             (_, Program::ZooKeeper(_)) => {}
             (Activity::Connecting { address, .. }, Program::Kafka(config))
                 if config.zookeeper_connect.contains(address) => {}
-            (Activity::Connecting { conn, .. }, _) => self.connections.open(*conn, false),
+            (Activity::Connecting { conn, address }, program) => {
+                self.connections.open(*conn, false);
+                if run.foreign_nodes.listen_at(address, program, &run.cluster) {
+                    self.foreign_connections.insert(*conn);
+                }
+            }
             (Activity::Accepted { conn, .. }, _) => self.connections.open(*conn, true),
             (Activity::Wrote { path, bytes, .. }, Program::Kafka(config))
                 if config.roles.is_none() && path.contains("/meta.properties") =>
@@ -194,14 +287,29 @@ impl Monitor {
             _ => {}
         }
 
-        let messages = self.connections.messages(activity);
+        let mut messages = self.connections.messages(activity);
         if let Some(finding) = self.jvm.on_activity(activity, &self.node) {
             self.report(finding, run);
         }
         for message in &messages {
+            run.warnings.extend(settings::denial(message, &self.node, &self.program));
             if let Some(finding) = self.jvm.on_message(message, &self.node, &self.program, now) {
                 self.report(finding, run);
             }
+        }
+
+        if run.foreign_nodes.contains(&self.node) {
+            return;
+        }
+        messages.retain(|message| !self.foreign_connections.contains(&message.conn));
+
+        // Observers draw conclusions from what an idle process has not done, which a stalled thread
+        // may still do. ZooKeeper's transactions cannot wait, because clients see their results.
+        if matches!(activity, Activity::Idle)
+            && now < self.stalls.until
+            && !matches!(self.program, Program::ZooKeeper(_))
+        {
+            return;
         }
 
         let mut gaps = Vec::new();
@@ -240,6 +348,14 @@ impl Monitor {
         } else {
             self.events.push(NodeEvent::Real(RealEvent::Failed(Box::new(failure))));
         }
+    }
+
+    /// Records a line of a program's own output, which `expect-output` can match.
+    fn print(&mut self, text: &str) {
+        self.last_error.add(text);
+        self.level = Level::Warning;
+        let logged = RealEvent::Logged { level: self.level, text: text.to_owned() };
+        self.events.extend([logged, RealEvent::Printed(text.to_owned())].map(NodeEvent::Real));
     }
 
     fn log(&mut self, text: &str, line: Option<&LogLine<'_>>) {

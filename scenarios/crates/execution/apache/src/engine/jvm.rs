@@ -9,7 +9,7 @@ use process::hosted::{Host, HostedProcess, Mounts, Termination};
 use report::apache_build::ApacheBuild;
 
 use crate::clients;
-use crate::distribution::Distribution;
+use crate::distribution::{AGENT_JAR, Distribution};
 use crate::error::LaunchError;
 use crate::observe::log_line::LOG_LEVELS;
 
@@ -42,6 +42,8 @@ const OPTIONS: &[&str] = &[
     "--add-opens=java.base/java.lang=ALL-UNNAMED",
     "--add-opens=java.base/java.util=ALL-UNNAMED",
     "--add-opens=java.base/java.util.concurrent=ALL-UNNAMED",
+    // `Main` extends the class path.
+    "--add-opens=java.base/jdk.internal.loader=ALL-UNNAMED",
     "-Djava.net.preferIPv4Stack=true",
     "-Djdk.net.hosts.file=/etc/hosts",
     "-Dfile.encoding=UTF-8",
@@ -97,6 +99,11 @@ impl Jvm {
         std::os::unix::process::CommandExt::arg0(&mut java, self.host().executable).args(OPTIONS);
         for (logger, level) in LOG_LEVELS {
             java.arg(format!("-Dorg.slf4j.simpleLogger.log.{logger}={level}"));
+        }
+        for (mounted, real) in self.classpath.split(':').zip(self.distribution.classpath()) {
+            if real.ends_with(AGENT_JAR) {
+                java.arg(format!("-javaagent:{mounted}"));
+            }
         }
         java.args(["-cp", &self.classpath, "Main"]);
         java

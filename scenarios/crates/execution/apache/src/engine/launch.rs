@@ -3,38 +3,36 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::config::KafkaConfig;
+use bytes::Bytes;
 use kraft::raft::InitialControllers;
 use machine::address::split_host_port;
 use machine::{DiskContents, SortedMap};
 use runner::external::Program;
+use scenario::java::JavaProgram;
 use zookeeper::config::QuorumPeerConfig;
 
+use super::zoo_cfg;
 use crate::clients;
+use crate::observe::dynamic_config::{ZOO_CFG, read_settings};
+use crate::observe::observer::log_dirs;
 
 pub const SETTINGS_FILE: &str = "/rehearsal/settings.properties";
 
 const CLEANER_BUFFER_BYTES_PER_THREAD: u64 = 2 << 20;
 
-/// Parts of the keys that refer to credentials, plug-ins or services outside the simulation.
-const WITHHELD_KEY_PARTS: [&str; 9] = [
-    "ssl.",
-    "sasl.",
-    "authorizer",
-    "principal.",
-    "reporters",
-    "policy.class",
-    "remote.log",
-    "config.providers",
-    "zookeeper.set.acl",
-];
-
-pub fn is_withheld(key: &str) -> bool {
-    WITHHELD_KEY_PARTS.iter().any(|part| key.contains(part))
+pub fn needs_format(config: &KafkaConfig, disk: &dyn DiskContents) -> bool {
+    config.roles.is_some() && !unformatted_dirs(config, disk).is_empty()
 }
 
-pub fn needs_format(config: &KafkaConfig, disk: &dyn DiskContents) -> bool {
-    let meta_properties = format!("{}/meta.properties", config.log_dir.trim_end_matches('/'));
-    config.roles.is_some() && disk.file_len(&meta_properties).is_none()
+fn unformatted_dirs(config: &KafkaConfig, disk: &dyn DiskContents) -> Vec<String> {
+    let mut dirs = log_dirs(config).all();
+    dirs.retain(|dir| disk.file_len(&format!("{dir}/meta.properties")).is_none());
+    dirs
+}
+
+/// Makes any text one word of a command.
+fn escape(text: &str) -> String {
+    text.replace('%', "%25").replace('\t', "%09").replace('\n', "%0A")
 }
 
 /// What all Kafka nodes of a run have in common.
@@ -48,6 +46,8 @@ pub struct ClusterSetup {
 #[derive(Default)]
 pub struct JavaLaunch {
     pub settings: BTreeMap<String, String>,
+    /// Read-only files, by path.
+    pub files: BTreeMap<String, Bytes>,
     /// The lines of standard input.
     pub commands: Vec<String>,
     pub listener_names: BTreeMap<u16, &'static str>,
@@ -61,10 +61,11 @@ impl JavaLaunch {
             Program::Kafka(config) => {
                 launch.add_kafka_settings(config);
                 if needs_format(config, disk) {
-                    launch.add_format(config, setup);
+                    launch.add_format(config, disk, setup);
                 }
                 launch.commands.push(format!("run\tkafka.Kafka\t{SETTINGS_FILE}"));
             }
+            Program::Java(program) => launch.add_program(program),
             Program::Client(config) => {
                 launch.commands.push("run\tClients".to_owned());
                 launch.commands.push(clients::start_line(config, &config.bootstrap.join(",")));
@@ -73,42 +74,39 @@ impl JavaLaunch {
         launch
     }
 
+    fn add_program(&mut self, program: &JavaProgram) {
+        for (name, text) in program.files.iter() {
+            self.files.insert(format!("/{name}"), text.clone().into());
+        }
+        for (key, value) in program.properties.iter() {
+            self.commands.push(format!("property\t{}\t{}", escape(key), escape(value)));
+        }
+        let words = [&program.main].into_iter().chain(&program.args).map(|word| escape(word));
+        self.commands.push(format!("program\t{}", Vec::from_iter(words).join("\t")));
+    }
+
     fn set(&mut self, key: &str, value: impl ToString) {
         self.settings.insert(key.to_owned(), value.to_string());
     }
 
     fn add_zookeeper(&mut self, config: &QuorumPeerConfig, disk: &dyn DiskContents) {
-        self.set("tickTime", config.tick_time.as_millis());
-        self.set("initLimit", config.init_limit);
-        self.set("syncLimit", config.sync_limit);
-        self.set("dataDir", &config.data_dir);
-        self.set("dataLogDir", &config.data_log_dir);
-        self.set("maxClientCnxns", config.max_client_cnxns);
-        self.set("minSessionTimeout", config.min_session_timeout.as_millis());
-        self.set("maxSessionTimeout", config.max_session_timeout.as_millis());
-        self.set("snapCount", config.snap_count);
-        self.set("autopurge.snapRetainCount", config.snap_retain_count);
-        self.set("autopurge.purgeInterval", config.purge_interval_hours);
-        self.set("forceSync", if config.force_sync { "yes" } else { "no" });
-        self.set("cnxTimeout", config.cnx_timeout.as_millis());
-        self.set("extendedTypesEnabled", config.extended_types_enabled);
-        self.set("admin.enableServer", false);
-
-        if let Some((host, port)) = config.client_port_address.as_deref().and_then(split_host_port)
-        {
-            self.set("clientPortAddress", host);
-            self.set("clientPort", port);
+        if let Some((_, port)) = config.client_port_address.as_deref().and_then(split_host_port) {
             self.listener_names.insert(port, "client");
         }
+        if let Some(server) = config.servers.get(&config.id) {
+            self.listener_names.insert(server.quorum_port, "quorum");
+            self.listener_names.insert(server.election_port, "election");
+        }
 
-        for (id, server) in &config.servers {
-            let role = if server.is_observer { "observer" } else { "participant" };
-            let ports = format!("{}:{}", server.quorum_port, server.election_port);
-            self.set(&format!("server.{}", id.0), format!("{}:{ports}:{role}", server.host));
-            if *id == config.id {
-                self.listener_names.insert(server.quorum_port, "quorum");
-                self.listener_names.insert(server.election_port, "election");
-            }
+        let stored = read_settings(ZOO_CFG, disk);
+        self.settings = zoo_cfg::settings(config, &stored);
+        // `reconfig` rewrites the file, so it must be on the node's disk.
+        let reconfig = self.settings.get("reconfigEnabled");
+        let is_on_disk = reconfig.is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        let file = if is_on_disk { ZOO_CFG } else { SETTINGS_FILE };
+        if is_on_disk && self.settings != stored {
+            let text = import::properties::format_file(&self.settings);
+            self.commands.push(format!("write\t{ZOO_CFG}\t{}", escape(&text)));
         }
 
         let myid = format!("{}/myid", config.data_dir);
@@ -116,24 +114,25 @@ impl JavaLaunch {
             self.commands.push(format!("write\t{myid}\t{}", config.id.0));
         }
 
-        self.commands.extend([
-            format!("property\treadonlymode.enabled\t{}", config.read_only_mode_enabled),
-            format!("snap-count\t{}", config.snap_count),
-            format!("run\torg.apache.zookeeper.server.quorum.QuorumPeerMain\t{SETTINGS_FILE}"),
-        ]);
+        if !zoo_cfg::needs_cold_start(config) {
+            self.commands.push(format!("snap-count\t{}", config.snap_count));
+        }
+        self.commands
+            .push(format!("run\torg.apache.zookeeper.server.quorum.QuorumPeerMain\t{file}"));
     }
 
     fn add_kafka_settings(&mut self, config: &KafkaConfig) {
-        for (key, value) in config.originals.iter().filter(|(key, _)| !is_withheld(key)) {
+        for (key, value) in &config.originals {
             self.set(key, value);
         }
 
         // The default of 128 MB would be most of a broker's memory.
         let threads = self.settings.get("log.cleaner.threads").and_then(|count| count.parse().ok());
         let buffer_bytes = threads.unwrap_or(1_u64).max(2) * CLEANER_BUFFER_BYTES_PER_THREAD;
-        self.set("log.cleaner.dedupe.buffer.size", buffer_bytes);
+        const BUFFER: &str = "log.cleaner.dedupe.buffer.size";
+        let stated = self.settings.get(BUFFER).and_then(|bytes| bytes.parse().ok());
+        self.set(BUFFER, buffer_bytes.min(stated.unwrap_or(u64::MAX)));
 
-        self.set("log.dirs", &config.log_dir);
         if !config.zookeeper_connect.is_empty() {
             self.set("zookeeper.connect", &config.zookeeper_connect);
         }
@@ -159,9 +158,15 @@ impl JavaLaunch {
         if let Some(name) = self.settings.remove("security.inter.broker.protocol") {
             self.set("inter.broker.listener.name", name);
         }
+        // The same holds for the connection to ZooKeeper, where ACLs need authentication.
+        for key in
+            ["zookeeper.ssl.client.enable", "zookeeper.clientCnxnSocket", "zookeeper.set.acl"]
+        {
+            self.settings.remove(key);
+        }
     }
 
-    fn add_format(&mut self, config: &KafkaConfig, setup: &ClusterSetup) {
+    fn add_format(&mut self, config: &KafkaConfig, disk: &dyn DiskContents, setup: &ClusterSetup) {
         let cluster_id = setup.generated_id.as_ref().unwrap_or(&config.format.cluster_id);
         let mut command = format!(
             "tool\tkafka.tools.StorageTool\tformat\t--cluster-id={cluster_id}\t-c\t{SETTINGS_FILE}"
@@ -180,8 +185,13 @@ impl JavaLaunch {
         for (name, level) in &setup.features {
             command += &format!("\t--feature={name}={level}");
         }
+        let unformatted = unformatted_dirs(config, disk);
+        if unformatted != log_dirs(config).all() {
+            command += "\t--ignore-formatted";
+        }
+        self.commands.push(command);
         // The tool does not sync `bootstrap.checkpoint`. On a real node, that only matters until
         // the first write-back, whereas most faults in a scenario occur before it.
-        self.commands.extend([command, format!("sync\t{}", config.log_dir)]);
+        self.commands.extend(unformatted.iter().map(|dir| format!("sync\t{dir}")));
     }
 }

@@ -1,11 +1,14 @@
 //! The Apache engine: unmodified Kafka and ZooKeeper as nodes of the simulated world.
 //!
 //! Each server, producer and consumer is a JVM that runs as a [`process::hosted`] process. Admin
-//! tools and ZooKeeper workloads remain the model's.
+//! tools, ZooKeeper workloads and the producers of an application's input remain the model's.
 
 mod admin_tool;
 mod apache_run;
+mod classpath;
 mod doubt;
+mod foreign_nodes;
+mod input_producer;
 mod installation;
 mod java_process;
 mod jvm;
@@ -13,8 +16,11 @@ mod launch;
 mod releases;
 mod retry_limiter;
 mod run_state;
+mod settings;
+mod stalls;
 mod support;
 mod warm_up;
+mod zoo_cfg;
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -49,7 +55,10 @@ impl ExternalEngine for ApacheEngine {
         support::check(plan, cluster)?;
         let releases = Releases::new(&self.0.options, plan, cluster);
         releases.check(plan, cluster)?;
-        Ok(self.0.describe(&releases)?)
+        settings::check(plan, cluster)?;
+        settings::check_names(plan, &releases, &self.0)?;
+        self.0.check_zookeeper_keys(zoo_cfg::stated_keys(plan), &releases)?;
+        Ok(self.0.describe(&releases, plan)?)
     }
 
     fn begin(&self, plan: &Plan, cluster: &Cluster) -> Rc<dyn ExternalRun> {

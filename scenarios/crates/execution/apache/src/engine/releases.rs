@@ -35,6 +35,8 @@ pub struct Releases {
     pub kafka_nodes: BTreeMap<String, Version>,
     /// The version that is stated for each ZooKeeper server, if any.
     pub zookeepers: BTreeMap<String, Version>,
+    /// Whether all classes are instrumented for `stall-threads`.
+    pub are_instrumented: bool,
     kafka_steps: Vec<Version>,
     zookeeper_steps: Vec<Version>,
 }
@@ -69,7 +71,8 @@ impl Releases {
         let servers = cluster.zookeepers.iter();
         let zookeepers =
             servers.filter_map(|node| Some((node.name.clone(), node.stated_version?))).collect();
-        Self { initial, kafka_nodes, zookeepers, kafka_steps, zookeeper_steps }
+        let are_instrumented = super::stalls::needs_instrumentation(plan);
+        Self { initial, kafka_nodes, zookeepers, are_instrumented, kafka_steps, zookeeper_steps }
     }
 
     /// The release for a step's version. A rollback to `4.3` returns to the initial 4.3.x.

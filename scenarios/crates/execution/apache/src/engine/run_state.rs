@@ -13,14 +13,18 @@ use machine::address::is_loopback;
 use machine::{Context, Instant, SortedMap};
 use process::hosted::{FileAttributes, Host, HostedProcess, Termination};
 use runner::external::Program;
+use scenario::classpath::ClasspathEntry;
+use scenario::java::JavaProgram;
 use scenario::plan::Plan;
+use scenario::tool::Tool;
 
 use super::doubt::Doubt;
+use super::foreign_nodes::ForeignNodes;
 use super::installation::{Installation, InstalledRelease};
 use super::launch::{ClusterSetup, JavaLaunch, SETTINGS_FILE};
 use super::releases::Releases;
-use super::support;
 use super::warm_up::WarmUpCost;
+use super::{settings, support, zoo_cfg};
 use crate::distribution::LARGE_SEGMENTS_SINCE;
 use crate::error::LaunchError;
 use crate::observe::observer::Observer;
@@ -28,28 +32,45 @@ use crate::observe::observer::Observer;
 pub struct RunState {
     pub installation: Arc<Installation>,
     pub cluster: Cluster,
+    pub foreign_nodes: ForeignNodes,
     pub observers: Vec<Box<dyn Observer>>,
     pub doubt: Option<Doubt>,
     /// Whether a process could not be simulated, which stops all other processes too.
     pub has_failed: bool,
+    /// Set if the reason for that is a missing class.
+    pub missing_class: Option<String>,
     pub releases: Releases,
     /// The versions that steps have stated, by node.
     pub upgrades: BTreeMap<String, Version>,
     /// The names of the releases that processes have run.
     pub started_releases: BTreeSet<String>,
-    /// The stated versions that were replaced with others.
+    /// What the report shows below the verdict, such as versions that were replaced with others.
     pub warnings: BTreeSet<String>,
     pub setup: ClusterSetup,
+    /// See [`support::waived_invariants`].
+    pub waived: BTreeMap<&'static str, &'static str>,
     /// How this run deviates from a plain installation of Kafka.
     pub remarks: BTreeSet<String>,
     /// The first error exit of each node.
     pub first_exits: BTreeMap<String, String>,
+    pub thread_stalls: u64,
+    /// Whether the next step is only meant to check its JVM for a deadlock.
+    pub is_deadlock_check_due: bool,
     /// The CPU time of the JVMs.
     pub cpu_time: std::time::Duration,
     pub warm_up_cost: WarmUpCost,
     pub trace: Option<Rc<RefCell<dyn Write>>>,
+    /// The settings and the input of each node's latest process.
+    configurations: BTreeMap<String, String>,
+    /// Their names resolve on every host, because they may be servers.
+    java_clients: Vec<String>,
+    jars: Vec<ClasspathEntry>,
     attributes: BTreeMap<String, FileAttributes>,
     processes_started: u32,
+    /// The programs of the `run-tool` steps.
+    tools: Vec<JavaProgram>,
+    /// The newest release that a node has run, from which tools are taken.
+    newest_kafka: Option<Version>,
 }
 
 impl RunState {
@@ -58,30 +79,72 @@ impl RunState {
             releases: Releases::new(&installation.options, plan, cluster),
             installation,
             cluster: cluster.clone(),
+            foreign_nodes: ForeignNodes::of(cluster),
             observers: crate::observe::observers(),
             doubt: None,
             has_failed: false,
+            missing_class: None,
             setup: ClusterSetup {
                 generated_id: None,
                 features: features_of(plan, cluster),
                 has_small_segments: support::needs_small_segments(plan, cluster),
             },
+            waived: support::waived_invariants(plan, cluster),
             remarks: BTreeSet::new(),
             first_exits: BTreeMap::new(),
+            thread_stalls: 0,
+            is_deadlock_check_due: false,
             upgrades: BTreeMap::new(),
             started_releases: BTreeSet::new(),
             warnings: BTreeSet::new(),
             cpu_time: std::time::Duration::ZERO,
             warm_up_cost: WarmUpCost::default(),
             trace: None,
+            configurations: BTreeMap::new(),
+            java_clients: plan.java_clients.iter().map(|client| client.id.clone()).collect(),
+            jars: plan.jars.clone(),
             attributes: BTreeMap::new(),
             processes_started: 0,
+            tools: plan.tools().map(Tool::program).collect(),
+            newest_kafka: None,
         }
     }
 
     pub fn fail(&mut self, since: Instant, reason: String) {
         self.has_failed = true;
         self.doubt.get_or_insert(Doubt { since, reason });
+    }
+
+    /// Ends the run if a line of a node's log says that a class in its configuration is missing.
+    pub fn check_for_missing_class(
+        &mut self,
+        node: &str,
+        program: &Program,
+        line: &str,
+        now: Instant,
+    ) {
+        if !self.has_failed
+            && let Some(class) = settings::missing_class(line, &self.configurations[node])
+        {
+            if self.is_tool(program) {
+                self.fail(
+                    now,
+                    format!("the tool of {node} needs `{class}`, which its release lacks"),
+                );
+                return;
+            }
+            let reason = format!("{node} finds `{class}` neither in its release nor in `jars`");
+            self.missing_class = Some(reason.clone());
+            self.fail(now, reason);
+        }
+    }
+
+    fn is_tool(&self, program: &Program) -> bool {
+        matches!(program, Program::Java(java) if self.tools.contains(java))
+    }
+
+    pub fn has_started_jvm(&self, node: &str) -> bool {
+        self.attributes.contains_key(node)
     }
 
     /// Selects the code of a node's next process, and records it for the report.
@@ -107,8 +170,10 @@ impl RunState {
 
         let version = match upgrade {
             Some(stated) => releases.kafka_of_step(stated),
+            None if self.is_tool(program) => self.newest_kafka.unwrap_or(releases.initial),
             None => releases.kafka_nodes.get(node).copied().unwrap_or(releases.initial),
         };
+        self.newest_kafka = self.newest_kafka.max(Some(version));
         self.started_releases.insert(format!("Kafka {version}"));
         self.installation.kafka(version, releases)
     }
@@ -123,11 +188,9 @@ impl RunState {
         let is_kraft = match program {
             Program::Kafka(config) => config.roles.is_some(),
             Program::ZooKeeper(_) => false,
-            Program::Client(_) => self.cluster.is_kraft(),
+            Program::Client(_) | Program::Java(_) => self.cluster.is_kraft(),
         };
-        let installed = self
-            .select_release(node, program)
-            .map_err(|error| Termination::Escaped(format!("cannot start: {}", error.message)))?;
+        let installed = self.select_release(node, program).map_err(cannot_start)?;
 
         let seed = cx.rng("java").next_u64().cast_signed();
         let disk = cx.disk().contents().expect("the disk is simulated");
@@ -141,6 +204,21 @@ impl RunState {
             self.remarks.insert(remark.to_owned());
         }
 
+        let jars: &[ClasspathEntry] = match program {
+            Program::Kafka(_) | Program::ZooKeeper(_) | Program::Client(_) => &self.jars,
+            Program::Java(program) => &program.jars,
+        };
+        let mut host = installed.jvm.host();
+        if let Some(added) = self.installation.classpath(jars, &installed).map_err(cannot_start)? {
+            launch.commands.splice(0..0, added.commands.iter().cloned());
+            host.mounts = added.mounts.clone();
+            self.warnings.extend(added.warnings.iter().cloned());
+        }
+
+        if self.releases.are_instrumented {
+            launch.commands.insert(0, format!("call\tStalls\t{}", super::stalls::FLAG_FILE));
+        }
+
         self.processes_started += 1;
         let input = format!(
             "seed\t{seed}\nproperty\trehearsal.process\t{}\n{}\n",
@@ -148,22 +226,36 @@ impl RunState {
             launch.commands.join("\n")
         );
 
-        let (name, known_names) = names_of(node, &self.cluster);
+        let values = Vec::from_iter(launch.settings.values().map(String::as_str));
+        self.configurations.insert(node.to_owned(), input.clone() + &values.join(" "));
+
+        let (name, mut known_names) = names_of(node, &self.cluster);
+        known_names.extend(self.java_clients.iter().filter(|client| **client != name).cloned());
         let settings = Bytes::from(properties::format_file(&launch.settings));
+        launch.files.insert(SETTINGS_FILE.to_owned(), settings);
         let host = Host {
             name,
             known_names,
             listener_names: launch.listener_names,
-            files: [(SETTINGS_FILE.to_owned(), settings)].into(),
+            files: launch.files,
             input: input.into(),
             attributes: self.attributes.entry(node.to_owned()).or_default().clone(),
             trace: self.trace.clone(),
-            ..installed.jvm.host()
+            ..host
         };
+        if let Program::ZooKeeper(config) = program
+            && zoo_cfg::needs_cold_start(config)
+        {
+            return Ok((self.installation.start_cold(&installed, host)?, installed.version));
+        }
         let process =
             self.installation.start(&installed, is_kraft, host, &mut self.warm_up_cost)?;
         Ok((process, installed.version))
     }
+}
+
+fn cannot_start(error: LaunchError) -> Termination {
+    Termination::Escaped(format!("cannot start: {}", error.message))
 }
 
 /// The scenario's feature levels, and the one that its clients need.

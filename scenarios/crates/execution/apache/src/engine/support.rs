@@ -1,9 +1,11 @@
 //! The features of scenarios that the Apache engine cannot run. A scenario that uses one is
 //! rejected, because ignoring the feature could turn a failure into a pass.
 
+use std::collections::BTreeMap;
+
 use cluster::Cluster;
 use kafka_client::{ClientConfig, ClientKind};
-use machine::Duration;
+use machine::{Duration, JvmFault};
 use report::not_simulated::NotSimulated;
 use scenario::action::ActionKind;
 use scenario::cluster_query::NodeState;
@@ -11,6 +13,8 @@ use scenario::condition::{Condition, NumericExpr, Predicate};
 use scenario::plan::{Plan, PlannedStep, Trigger};
 use scenario::selector::Selector;
 
+use super::foreign_nodes::ForeignNodes;
+use super::{settings, zoo_cfg};
 use crate::clients;
 use crate::engine_options::initial_release;
 use crate::error::LaunchError;
@@ -28,13 +32,14 @@ pub fn check(plan: &Plan, cluster: &Cluster) -> Result<(), LaunchError> {
         found.extend(clients::unsupported(&client));
     }
 
+    for key in zoo_cfg::unsupported_keys(plan, cluster) {
+        found.push(format!("`{key}` in `zookeeper-config`"));
+    }
     for step in plan.steps.iter().filter(|step| !is_supported(step)) {
         found.push(format!("step `{}`", step.id));
     }
 
-    let expect = &plan.expectations;
-    let windowed = expect.eventually.iter().chain(&expect.always).chain(&expect.never);
-    for stated in windowed.map(|(stated, _)| stated).chain(&expect.finally) {
+    for stated in plan.expectations.conditions() {
         if !is_observable(&stated.condition) {
             found.push(format!("expectation `{}`", stated.text));
         }
@@ -42,7 +47,7 @@ pub fn check(plan: &Plan, cluster: &Cluster) -> Result<(), LaunchError> {
 
     found.dedup();
     if found.is_empty() {
-        return Ok(());
+        return ForeignNodes::of(cluster).check(plan, cluster);
     }
     let message =
         format!("{}: the Apache engine does not support {}", plan.scenario, found.join(", "));
@@ -57,27 +62,51 @@ fn unsupported_setup(plan: &Plan, cluster: &Cluster) -> Vec<String> {
         && cluster
             .kafka_nodes()
             .any(|node| node.is_kraft() && !cluster.new_nodes.contains(&node.name));
-    let mut zookeeper_settings = cluster.zookeepers.iter().flat_map(|server| &server.properties);
     // Records are identified by their content, which includes the producer's timestamp.
     let replaces_timestamps =
         plan.not_simulated.iter().any(|limit| matches!(limit, NotSimulated::LogAppendTime { .. }));
+    // The brokers could fall behind the real clock, and the application would then time out.
+    let has_real_clock =
+        plan.application.as_ref().is_some_and(|application| application.process.has_real_clock);
 
     let features = [
         (replaces_timestamps, "`LogAppendTime`"),
         (!plan.is_faithful(), "mechanism overrides or injected bugs"),
-        (plan.application.is_some(), "an [application]"),
+        (has_real_clock, "an application on the real clock"),
         (!plan.guests.is_empty(), "guest programs"),
         (plan.topics.iter().any(|topic| !topic.sizes.is_empty()), "the `size` of topics"),
         (cluster.hardware.broker_stop_time > Duration::ZERO, "`broker-stop-time`"),
         (cluster.hardware.catch_up_time > Duration::ZERO, "`catch-up-time`"),
-        (cluster.kafka_clusters.len() > 1, "several Kafka clusters"),
         (starts_in_migration, "a cluster that starts in the middle of a migration"),
-        (
-            zookeeper_settings.any(|setting| setting.key.starts_with("group.")),
-            "hierarchical quorums",
-        ),
     ];
     features.into_iter().filter(|(is_used, _)| *is_used).map(|(_, name)| name.to_owned()).collect()
+}
+
+/// The invariants whose rules a tool or a setting deliberately breaks, each with the reason.
+pub fn waived_invariants(plan: &Plan, cluster: &Cluster) -> BTreeMap<&'static str, &'static str> {
+    let mut waived = BTreeMap::new();
+    if zoo_cfg::may_skip_acls(plan, cluster) {
+        waived.insert("znode-permissions", "zoo.cfg lets clients bypass ACLs");
+    }
+    if settings::is_set(settings::AUTHORIZER, plan, cluster) {
+        waived.insert("producer-fails-for-a-reason", "an authorizer may deny requests");
+    }
+    if plan.tools().any(|tool| tool.has_argument("--reset-offsets")) {
+        waived.insert("group-skips-record", "a tool resets offsets");
+    }
+    // A Fetch response takes several writes, so the choice of a replica may be observed late.
+    let short_writes = ActionKind::Jvm { fault: JvmFault::ShortWrites, is_on: true };
+    if plan.steps.iter().any(|step| step.action.kind == short_writes)
+        && cluster.brokers.iter().any(|broker| broker.property("replica.selector.class").is_some())
+    {
+        waived.insert("read-replica-in-sync", "short writes delay Fetch responses");
+    }
+    if plan.tools().any(|tool| tool.sets_quota()) {
+        for invariant in ["leader-answers-producer", "fetch-answered-in-time"] {
+            waived.insert(invariant, "a tool sets a quota");
+        }
+    }
+    waived
 }
 
 fn client_configs(plan: &Plan, cluster: &Cluster) -> impl Iterator<Item = ClientConfig> {
@@ -185,6 +214,11 @@ mod tests {
                 "[timeline]\nsteps = [{ at = '6s', do = 'alter-config', cluster-wide = true, \
                  config = { 'log.message.timestamp.type' = 'LogAppendTime' } }]",
                 "LogAppendTime",
+            ),
+            (
+                "topics = [{ name = 'a' }]\n[application]\nname = 'shop'\ncommand = ['true']\n\
+                 input = 'a'\nclock = 'real'",
+                "real clock",
             ),
             ("broker-stop-time = '40s'", "`broker-stop-time`"),
         ] {

@@ -7,6 +7,7 @@ import java.lang.management.ThreadInfo;
 import java.lang.management.ThreadMXBean;
 import java.lang.reflect.Field;
 import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Method;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -15,7 +16,9 @@ import java.util.Random;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.BiConsumer;
 import org.apache.kafka.common.config.ConfigDef;
+import sun.misc.Signal;
 
 /**
  * The entry point of every JVM on the simulated clock. It reads commands from standard input, so
@@ -32,10 +35,21 @@ public class Main {
     };
 
     private static final long DEADLOCK_CHECK_NANOS = 250_000_000;
+    private static final String UNCAUGHT = "Uncaught exception in thread";
 
-    public static void main(String[] unused) throws Exception {
+    /** What a program's main method has thrown. */
+    private static volatile Throwable mainFailure;
+
+    public static void main(String[] unused) throws Throwable {
+        // The engine sends this signal before it kills or pauses the JVM, and awaits a log line.
+        Signal.handle(new Signal("WINCH"), signal -> {
+            if (!reportDeadlock()) {
+                System.err.println("[] DEBUG rehearsal.Deadlock - Found no deadlock");
+            }
+        });
         while (true) {
-            String[] words = readLine().split("\t");
+            String[] words = readLine().split("\t", -1);
+            Arrays.setAll(words, index -> unescape(words[index]));
             String[] rest = Arrays.copyOfRange(words, 2, words.length);
             switch (words[0]) {
                 case "seed":
@@ -43,6 +57,9 @@ public class Main {
                     break;
                 case "property":
                     System.setProperty(words[1], words[2]);
+                    break;
+                case "classpath":
+                    appendToClasspath(words[1]);
                     break;
                 case "write":
                     write(new File(words[1]), words[2]);
@@ -65,11 +82,14 @@ public class Main {
                     }
                     break;
                 case "call":
-                    callMain(words[1], rest);
+                    callMain(words[1], rest, Main::halt);
                     break;
                 case "run":
                     watchThreads();
-                    callMain(words[1], rest);
+                    callMain(words[1], rest, Main::halt);
+                    return;
+                case "program":
+                    runProgram(words[1], rest);
                     return;
                 default:
                     throw new IllegalArgumentException(words[0]);
@@ -86,15 +106,52 @@ public class Main {
         return line.toString(StandardCharsets.UTF_8);
     }
 
+    private static String unescape(String word) {
+        return word.replace("%09", "\t").replace("%0A", "\n").replace("%25", "%");
+    }
+
+    private static void runProgram(String name, String[] arguments) throws Throwable {
+        watchThreads();
+        onShutdown(() -> log("DEBUG", "rehearsal.Shutdown", "Shutting down"));
+        callMain(name, arguments, Main::endMainThread);
+        if (mainFailure != null) {
+            // The launcher awaits the other threads, runs the hooks, and exits with code 1.
+            Thread.currentThread().setUncaughtExceptionHandler((thread, e) -> {});
+            throw mainFailure;
+        }
+    }
+
+    /** The exception counts as a dead thread if the program keeps running without it. */
+    private static void endMainThread(String name, Throwable failure) {
+        mainFailure = failure;
+        var threads = Thread.getAllStackTraces().keySet().stream();
+        // The launcher's thread and this one are about to end.
+        boolean keepsRunning = threads.filter(thread -> !thread.isDaemon()).count() > 2;
+        logFailure(keepsRunning ? UNCAUGHT : name + " failed", failure);
+        Thread current = Thread.currentThread();
+        current.getUncaughtExceptionHandler().uncaughtException(current, failure);
+    }
+
+    private static void halt(String name, Throwable failure) {
+        logFailure(name + " failed", failure);
+        Runtime.getRuntime().halt(1);
+    }
+
     /** Uses a new thread, because this thread's random numbers are the same in every copy. */
-    private static void callMain(String name, String[] arguments) throws InterruptedException {
+    private static void callMain(
+        String name, String[] arguments, BiConsumer<String, Throwable> onFailure
+    ) throws InterruptedException {
         Thread thread = new Thread(() -> {
             try {
-                Class.forName(name).getMethod("main", String[].class).invoke(null, (Object) arguments);
-            } catch (ReflectiveOperationException | LinkageError e) {
-                logError("rehearsal.Main", name + " failed");
-                (e instanceof InvocationTargetException ? e.getCause() : e).printStackTrace();
+                Method main = Tools.findClass(name.split(" ")).getMethod("main", String[].class);
+                main.setAccessible(true);
+                main.invoke(null, (Object) arguments);
+            } catch (NoSuchMethodException e) {
+                log("ERROR", "rehearsal.Launch",
+                    "it has no class `" + name + "` with a main method");
                 Runtime.getRuntime().halt(1);
+            } catch (ReflectiveOperationException | LinkageError e) {
+                onFailure.accept(name, e instanceof InvocationTargetException ? e.getCause() : e);
             }
         }, "main");
         thread.start();
@@ -104,23 +161,40 @@ public class Main {
     /** Logs dead threads and deadlocks, in the form that `observe/jvm` expects. */
     private static void watchThreads() {
         Thread.setDefaultUncaughtExceptionHandler((thread, e) -> {
-            logError("rehearsal.Main", "Uncaught exception in thread");
-            e.printStackTrace();
+            if (e != mainFailure) {
+                logFailure(UNCAUGHT, e);
+            }
         });
         Thread detector = new Thread(Main::awaitDeadlock, "deadlock-detector");
         detector.setDaemon(true);
         detector.start();
+        onShutdown(Main::reportDeadlock);
+    }
+
+    private static void onShutdown(Runnable hook) {
+        try {
+            Runtime.getRuntime().addShutdownHook(new Thread(hook, "last-check"));
+        } catch (IllegalStateException e) {
+            // The JVM was stopped before its program began.
+        }
     }
 
     private static void awaitDeadlock() {
+        do {
+            LockSupport.parkNanos(DEADLOCK_CHECK_NANOS);
+        } while (!reportDeadlock());
+    }
+
+    /** Returns whether there is a deadlock. */
+    private static boolean reportDeadlock() {
         ThreadMXBean threads = ManagementFactory.getThreadMXBean();
         List<ThreadInfo> cycle = List.of();
-        while (cycle.isEmpty()) {
-            LockSupport.parkNanos(DEADLOCK_CHECK_NANOS);
-            long[] ids = threads.findDeadlockedThreads();
-            for (int index = 0; ids != null && index < ids.length && cycle.isEmpty(); index++) {
-                cycle = cycleThrough(ids[index], ids.length, threads);
-            }
+        long[] ids = threads.findDeadlockedThreads();
+        for (int index = 0; ids != null && index < ids.length && cycle.isEmpty(); index++) {
+            cycle = cycleThrough(ids[index], ids.length, threads);
+        }
+        if (cycle.isEmpty()) {
+            return false;
         }
         var text = new StringBuilder("Found a deadlock");
         for (ThreadInfo thread : cycle) {
@@ -131,7 +205,8 @@ public class Main {
                     frame.getMethodName(), frame.getFileName(), frame.getLineNumber()));
             }
         }
-        logError("rehearsal.Deadlock", text.toString());
+        log("ERROR", "rehearsal.Deadlock", text.toString());
+        return true;
     }
 
     /** Empty if the thread only waits behind a cycle, or if a timeout will break the cycle. */
@@ -152,9 +227,25 @@ public class Main {
         return List.of();
     }
 
-    private static void logError(String logger, String message) {
+    private static void logFailure(String message, Throwable failure) {
+        log("ERROR", "rehearsal.Main", message);
+        failure.printStackTrace();
+    }
+
+    /** Starts a new line, in case a program has not finished its own. */
+    private static void log(String level, String logger, String message) {
         String thread = Thread.currentThread().getName();
-        System.err.println("[" + thread + "] ERROR " + logger + " - " + message);
+        System.err.println("\n[" + thread + "] " + level + " " + logger + " - " + message);
+    }
+
+    /** Uses the method that the JDK provides for agents. */
+    private static void appendToClasspath(String path) throws ReflectiveOperationException {
+        ClassLoader loader = ClassLoader.getSystemClassLoader();
+        var append = loader.getClass()
+            .getDeclaredMethod("appendToClassPathForInstrumentation", String.class);
+        append.setAccessible(true);
+        append.invoke(loader, path);
+        System.setProperty("java.class.path", System.getProperty("java.class.path") + ":" + path);
     }
 
     private static void write(File file, String text) throws IOException {

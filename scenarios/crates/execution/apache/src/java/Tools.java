@@ -90,7 +90,7 @@ public class Tools {
         }
     }
 
-    private static Class<?> findClass(String[] names) throws ClassNotFoundException {
+    static Class<?> findClass(String[] names) throws ClassNotFoundException {
         for (String name : names) {
             if (Tools.class.getResource("/" + name.replace('.', '/') + ".class") != null) {
                 return Class.forName(name);

@@ -1,13 +1,15 @@
 //! Derives the model's events from what Apache's processes send, store and log, so that both
-//! engines share the history, the invariants and the report. Kafka's code is not instrumented.
+//! engines share the history, the invariants and the report.
 
 mod clients;
 mod coordinators;
+pub mod dynamic_config;
 pub mod jvm;
 mod kraft;
 pub mod log_line;
 pub mod observer;
 mod offsets;
+mod programs;
 mod replicas;
 #[cfg(test)]
 mod test_node;
@@ -25,6 +27,7 @@ pub fn observers() -> Vec<Box<dyn Observer>> {
         Box::<replicas::ReplicaObserver>::default(),
         Box::<coordinators::CoordinatorObserver>::default(),
         Box::<clients::ClientObserver>::default(),
+        Box::<programs::ProgramObserver>::default(),
     ]
 }
 

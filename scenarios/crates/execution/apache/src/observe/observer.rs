@@ -1,7 +1,8 @@
 //! The interface of the components that derive events from a process's activity.
 
+use broker::config::KafkaConfig;
 use bytes::Bytes;
-use cluster::Version;
+use cluster::{LogDirs, Version};
 use history::NodeEvent;
 use machine::{DiskContents, Instant, WallTime};
 use process::Activity;
@@ -31,6 +32,10 @@ impl Observed<'_> {
     pub fn emit(&mut self, event: impl Into<NodeEvent>) {
         self.events.push(event.into());
     }
+}
+
+pub fn log_dirs(config: &KafkaConfig) -> LogDirs {
+    LogDirs::from_settings(|key| config.originals.get(key).map(String::as_str))
 }
 
 /// The rest of a file, which is empty if the file does not exist.

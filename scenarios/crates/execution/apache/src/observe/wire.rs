@@ -1,12 +1,13 @@
 //! Splits the connections of one process into Kafka requests and responses.
 
 use std::cell::OnceCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use bytes::Bytes;
 use kafka_proxy::connection_decoder::ConnectionDecoder;
 use kafka_proxy::frames;
+use kafka_wire::error::{self, ErrorCode};
 use kafka_wire::{Api, DecodedRequest, Request, Response};
 use machine::Conn;
 use process::Activity;
@@ -54,6 +55,12 @@ impl KafkaMessage {
         Api::of(i16::from_be_bytes(*self.request.frame.first_chunk()?))
     }
 
+    /// It follows the API key, the version and the correlation id.
+    pub fn client_id(&self) -> Option<&str> {
+        let (length, rest) = self.request.frame.get(8..)?.split_first_chunk()?;
+        str::from_utf8(rest.get(..usize::try_from(i16::from_be_bytes(*length)).ok()?)?).ok()
+    }
+
     /// The request and its header, or `None` if it cannot be decoded.
     pub fn decoded_request(&self) -> Option<&DecodedRequest> {
         self.request.decoded.get_or_init(|| frames::decode_request(&self.request.frame)).as_ref()
@@ -68,6 +75,18 @@ impl KafkaMessage {
         let decode =
             || frames::decode_response(self.response_frame.as_ref()?, self.decoded_request()?);
         self.response.get_or_init(decode).as_ref()
+    }
+
+    /// The errors anywhere in [`Self::response`].
+    pub fn errors(&self) -> Option<BTreeSet<ErrorCode>> {
+        let mut errors = BTreeSet::new();
+        let fields = self.response()?.to_value(self.decoded_request()?.version);
+        fields.for_each_error_code(&mut |code| {
+            if code != error::NONE {
+                errors.insert(ErrorCode(code));
+            }
+        });
+        Some(errors)
     }
 }
 

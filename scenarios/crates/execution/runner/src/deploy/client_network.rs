@@ -71,6 +71,12 @@ impl ClientNetwork {
         self.add_host(world, HostSpec { name: name.to_owned(), networks: Vec::new() })
     }
 
+    /// Adds a client host that every node can reach by its name.
+    pub fn add_named_host(&self, world: &mut World<Node>, name: &str) -> HostId {
+        let networks = self.networks.iter().map(|network| (network.clone(), vec![name.to_owned()]));
+        self.add_host(world, HostSpec { name: name.to_owned(), networks: networks.collect() })
+    }
+
     /// Adds a client host that other guests can reach by its name and its address.
     pub fn add_guest_host(&self, world: &mut World<Node>, name: &str, ip: Ipv4Addr) -> HostId {
         let networks = vec![("guests".to_owned(), vec![name.to_owned(), ip.to_string()])];
@@ -78,7 +84,11 @@ impl ClientNetwork {
     }
 
     fn add_host(&self, world: &mut World<Node>, mut spec: HostSpec) -> HostId {
-        spec.networks.extend(self.networks.iter().map(|name| (name.clone(), Vec::new())));
+        for network in &self.networks {
+            if spec.networks.iter().all(|(attached, _)| attached != network) {
+                spec.networks.push((network.clone(), Vec::new()));
+            }
+        }
         let host = world.add_host(spec);
         for (port, to) in &self.published_ports {
             if port.is_loopback {

@@ -6,11 +6,12 @@ use std::rc::Rc;
 use broker::config::KafkaConfig;
 use cluster::{Cluster, Version};
 use history::NodeEvent;
-use kafka_client::ClientConfig;
+use kafka_client::{ClientConfig, KafkaClientView};
 use machine::Machine;
 use report::apache_build::ApacheBuild;
 use report::run::Run;
 use scenario::ScenarioError;
+use scenario::java::JavaProgram;
 use scenario::plan::Plan;
 use zookeeper::config::QuorumPeerConfig;
 
@@ -31,8 +32,21 @@ pub trait ExternalRun {
     /// Creates the next process of a node.
     fn start(self: Rc<Self>, node: &str, program: Program) -> ExternalProcess;
 
+    /// Begins an independent run on the same engine, such as an application's baseline run.
+    fn begin_another(&self, plan: &Plan, cluster: &Cluster) -> Rc<dyn ExternalRun>;
+
+    /// Why the engine could not simulate or observe a process, if that has happened so far.
+    fn doubt(&self) -> Option<String>;
+
+    /// Whether the engine cannot continue this run.
+    fn has_failed(&self) -> bool;
+
     /// Sets the version of a server's later processes, as a step has stated it.
     fn set_version(&self, node: &str, version: Version);
+
+    /// Returns whether the node runs JVMs. If so, the world's next step must wake that node, which
+    /// then checks its threads for a deadlock.
+    fn request_deadlock_check(&self, node: &str) -> bool;
 
     /// Whether the processes emit the events that the invariant with this name needs.
     fn evaluates(&self, invariant: &str) -> bool;
@@ -41,7 +55,8 @@ pub trait ExternalRun {
     fn finish(&self, run: &mut Run);
 }
 
-pub type ExternalProcess = Box<dyn Machine<Event = NodeEvent, View = ()>>;
+/// Only a producer of an application's input has a view.
+pub type ExternalProcess = Box<dyn Machine<Event = NodeEvent, View = Option<KafkaClientView>>>;
 
 /// What a process runs, with the configuration that the model would use.
 #[derive(Clone)]
@@ -51,4 +66,6 @@ pub enum Program {
     Kafka(Rc<KafkaConfig>),
     /// A producer, a consumer or an admin tool.
     Client(Rc<ClientConfig>),
+    /// A `java` client or one of Apache's tools, which the model cannot run.
+    Java(Rc<JavaProgram>),
 }

@@ -10,6 +10,7 @@ mod ensemble_index;
 pub mod external;
 mod generated_ids;
 mod kraft_nodes;
+mod log_dirs;
 mod node;
 mod node_changes;
 mod notices;
@@ -25,7 +26,7 @@ use broker::config::{ExistingData, KafkaConfig};
 use broker::mechanism::Mechanisms;
 use broker::zk::zookeeper_shell::ZooKeeperShell;
 use cluster::migration::FilesPhase;
-use cluster::{Cluster, Container, StartTime, ZooKeeper};
+use cluster::{Cluster, Container, LogDirs, StartTime, ZooKeeper};
 use history::zk_server::EnsembleConfig;
 use history::{CommittedState, History, MetadataOwner, ObservedZkClient, ObservedZkServer};
 use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command, ConsumerConfig, GroupProtocol};
@@ -36,12 +37,13 @@ use machine::{Duration, SortedMap, SortedSet};
 use scenario::action::ActionKind;
 use scenario::admin::{AdminAction, AdminToolCommand};
 use scenario::client::ClientWorkload;
+use scenario::java::JavaProgram;
 use scenario::kafka_variant::KafkaVariant;
 use scenario::plan::{self, Plan};
 use world::guests::{GuestNode, GuestPrograms};
 use world::{Fault, Hardware, HostId, HostSpec, NodeId, World};
 use zookeeper::client::ConnectString;
-use zookeeper::config::QuorumPeerConfig;
+use zookeeper::config::{ConfigWarningKind, QuorumPeerConfig};
 use zookeeper::workload::{WorkloadClient, WorkloadConfig, WorkloadKind};
 
 use crate::application::{Cancellation, RunSetup};
@@ -80,6 +82,8 @@ pub struct Deployment {
     pub clients: Vec<NodeId>,
     /// The test's guest programs, in the order in which they were added.
     pub guests: Vec<NodeId>,
+    /// The `java` clients and the tools that steps run.
+    pub(crate) java_programs: SortedMap<NodeId, Rc<JavaProgram>>,
     pub(crate) application: ApplicationNodes,
     pub admin_tools: AdminTools,
     /// The nodes that run in a container and whose server can start.
@@ -92,6 +96,8 @@ pub struct Deployment {
     network: ClientNetwork,
     /// The node whose coverage point triggered each step, keyed by step id.
     pub(crate) trigger_nodes: SortedMap<String, NodeId>,
+    /// The directories of each Kafka node. Empty on the model.
+    log_dirs: SortedMap<NodeId, LogDirs>,
     generated_ids: GeneratedIds,
     changes: NodeChanges,
     /// The nodes that wait for a step to start them.
@@ -105,6 +111,8 @@ pub struct Deployment {
     pub(crate) kraft_nodes: KRaftNodes,
     client_configs: ClientConfigs,
     observed_cluster: ObservedCluster,
+    /// The brokers and controllers outside the observed cluster.
+    pub(crate) foreign_nodes: SortedSet<NodeId>,
     pub(crate) processes: ProcessFactory,
 }
 
@@ -155,6 +163,7 @@ pub fn deploy(
         brokers: Vec::new(),
         clients: Vec::new(),
         guests: Vec::new(),
+        java_programs: SortedMap::new(),
         application: ApplicationNodes::default(),
         admin_tools: AdminTools::default(),
         containers: SortedMap::new(),
@@ -177,6 +186,8 @@ pub fn deploy(
             plan.kafka_mechanisms(Mechanisms::default()).injected_bugs,
         ),
         observed_cluster: ObservedCluster::default(),
+        foreign_nodes: SortedSet::new(),
+        log_dirs: SortedMap::new(),
         processes: ProcessFactory::new(processes, plan),
     };
 
@@ -189,12 +200,19 @@ pub fn deploy(
     for node in cluster.brokers.iter().chain(&cluster.controllers) {
         deployment.add_kafka_node(node, plan, hosts[&*node.host]);
     }
+    if deployment.processes.external.is_some() {
+        deployment.mount_log_dirs(cluster);
+    }
     for broker in &cluster.brokers {
         if let Some(volume) = cluster.volume_of(broker) {
             deployment.world.set_disk_size(deployment.nodes[&broker.name], volume.usable);
         }
     }
 
+    // The Apache engine rejects built-in clients that could connect to an independent cluster.
+    if deployment.processes.external.is_some() && !cluster.kafka_clusters.is_empty() {
+        deployment.history.kafka.has_foreign_brokers = false;
+    }
     if cluster.is_kraft() {
         deployment.history.kafka.hand_metadata_to(MetadataOwner::KRaft);
     }
@@ -214,6 +232,11 @@ pub fn deploy(
             None => deployment.add_zk_client(client),
         };
         deployment.clients.push(node);
+    }
+    for client in &plan.java_clients {
+        deployment.add_java_program(&client.id, &client.program);
+        // Its Kafka requests are observed, but not the topics that it changes through ZooKeeper.
+        deployment.history.has_guests |= !deployment.servers.is_empty();
     }
     #[cfg(not(feature = "application"))]
     assert!(plan.application.is_none(), "this build lacks the feature `application`");
@@ -292,10 +315,17 @@ impl Deployment {
     fn server_config(&mut self, zookeeper: &ZooKeeper, plan: &Plan) -> ServerConfig {
         let ZooKeeper { name, release, startup_failure, .. } = zookeeper;
         let mechanisms = plan.mechanisms(release.mechanisms());
-        let config = match startup_failure {
+        let mut config = match startup_failure {
             Some(why) => Err(why.to_string()),
             None => zookeeper.config(release, mechanisms).map_err(|error| error.to_string()),
         };
+        if self.processes.external.is_some()
+            && let Ok((_, warnings)) = &mut config
+        {
+            warnings.retain(|warning| {
+                matches!(warning.kind, ConfigWarningKind::Logged | ConfigWarningKind::Repeated)
+            });
+        }
         self.notices.note_warnings(name, config)
     }
 
@@ -373,8 +403,13 @@ impl Deployment {
             let server = self.history.servers.get_mut(&listed.node);
             let server = server.expect("every listed server is observed");
             server.sid = config.id;
+            let voters = if server.has_dynamic_voters {
+                server.ensemble_config.voters.clone()
+            } else {
+                listed.voters()
+            };
             server.ensemble_config = EnsembleConfig {
-                voters: listed.voters(),
+                voters,
                 tick_time: config.tick_time,
                 init_limit: config.init_limit,
                 sync_limit: config.sync_limit,
@@ -430,8 +465,11 @@ impl Deployment {
             Some(why) => Err(why.to_string()),
             None => broker.config(mechanisms).map_err(|error| error.to_string()),
         };
+        let is_model = self.processes.external.is_none();
+        let config =
+            config.map(|(config, warnings)| (config, notices::of_kafka(warnings, is_model)));
         let config = self.notices.note_warnings(name, config);
-        if self.processes.external.is_none() {
+        if is_model {
             for what in release.not_modelled() {
                 self.notices.push(format!("Kafka {release}, not modelled: {what}"));
             }
@@ -573,6 +611,9 @@ impl Deployment {
             self.kraft_nodes.add(node, format, address);
         }
 
+        if !is_observed {
+            self.foreign_nodes.insert(node);
+        }
         if !broker.is_broker() {
             self.controllers.push(node);
         } else if is_observed {
@@ -598,6 +639,10 @@ impl Deployment {
     /// Called when a node's disk is wiped.
     pub(crate) fn disk_wiped(&mut self, node: NodeId) {
         self.generated_ids.disk_wiped(self.world.name_of(node));
+        self.metadata_disk_wiped(node);
+    }
+
+    fn metadata_disk_wiped(&self, node: NodeId) {
         // A container formats an empty disk the same way as on its first start.
         if !self.containers.contains_key(&node) {
             self.kraft_nodes.disk_replaced(node);
@@ -737,6 +782,10 @@ impl Deployment {
             ActionKind::Admin(admin) => self.add_admin(name, admin),
             // `start_check` sets the tool's actual commands.
             ActionKind::Roll(_) => self.add_own_admin(name, AdminToolCommand::ListTopics),
+            ActionKind::RunTool(tool) => {
+                self.history.has_guests |= tool.uses_zookeeper() && !tool.has_argument("reconfig");
+                self.add_java_program(&name, &tool.program())
+            }
             ActionKind::ZooKeeperShell(command) => {
                 let host = self.network.add_client_host(&mut self.world, &name);
                 let controller = self.changes.first.migration_controller();
@@ -826,6 +875,9 @@ impl Deployment {
     pub(crate) fn admin_error(&self, tool: NodeId) -> Option<String> {
         let Some(client) = self.history.kafka.client_on(tool) else {
             let (code, why) = self.world.exit_of(tool)?;
+            if self.java_programs.contains_key(&tool) && code != 0 {
+                return Some(format!("it exited with code {code}"));
+            }
             return if code == 0 { None } else { Some(why.to_owned()) };
         };
         let results = &client.admin.results;
@@ -859,6 +911,19 @@ impl Deployment {
     }
 
     // -- nodes
+
+    /// Adds a JVM program on its own host. Its expectations are evaluated at the end of the run.
+    fn add_java_program(&mut self, name: &str, program: &JavaProgram) -> NodeId {
+        let host = self.network.add_named_host(&mut self.world, name);
+        let program = Rc::new(program.clone());
+        let node = self.add_node(name, host, {
+            let program = program.clone();
+            let external = self.processes.external.clone();
+            move |start| Node::new(Program::Java(program.clone()), start, &external)
+        });
+        self.java_programs.insert(node, program);
+        node
+    }
 
     /// Adds the plan's guests for which there is a program.
     pub(crate) fn add_guests(
@@ -917,8 +982,8 @@ fn workload_kind(work: &ClientWorkload) -> WorkloadKind {
             WorkloadKind::Sequencer { path, interval: every }
         }
         ClientWorkload::Multi { path, every } => WorkloadKind::Multi { path, interval: every },
-        ClientWorkload::Produce(_) | ClientWorkload::Consume(_) => {
-            unreachable!("Kafka clients are added by `add_kafka_client`")
+        ClientWorkload::Produce(_) | ClientWorkload::Consume(_) | ClientWorkload::Java(_) => {
+            unreachable!("only ZooKeeper clients are added by `add_zk_client`")
         }
     }
 }

@@ -82,6 +82,7 @@ impl Node {
             Program::Kafka(config) => {
                 Self::Broker(KafkaProcess::new(Rc::unwrap_or_clone(config)).into())
             }
+            Program::Java(_) => Self::FailsToStart("it needs `--engine apache`".to_owned()),
             Program::Client(config) => {
                 Self::KafkaClient(kafka_client::Client::new(Rc::unwrap_or_clone(config)).into())
             }
@@ -187,7 +188,10 @@ impl Machine for Node {
             Self::ZooKeeperClient(client) => NodeView::ZooKeeperClient(Box::new(client.view())),
             Self::Broker(broker) => NodeView::Broker(Box::new(broker.view())),
             Self::KafkaClient(client) => NodeView::KafkaClient(Box::new(client.view())),
-            Self::Guest(_) | Self::External(_) => NodeView::Empty,
+            Self::External(process) => {
+                process.view().map_or(NodeView::Empty, |view| NodeView::KafkaClient(Box::new(view)))
+            }
+            Self::Guest(_) => NodeView::Empty,
             Self::Proxied(proxy) => proxy.view(),
             Self::ZooKeeperShell(_)
             | Self::Application(_)

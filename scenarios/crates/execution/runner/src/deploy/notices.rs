@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use broker::config::ConfigWarning;
 use machine::SortedSet;
 
 #[derive(Default)]
@@ -52,4 +53,21 @@ impl Notices {
     pub(crate) fn take(&mut self) -> Vec<String> {
         std::mem::take(&mut self.all)
     }
+}
+
+/// The warnings about a Kafka node's settings that apply to the run's engine.
+pub(super) fn of_kafka(warnings: Vec<ConfigWarning>, is_model: bool) -> Vec<String> {
+    let mut notices = Vec::new();
+    for warning in warnings {
+        match &warning {
+            ConfigWarning::NotModelled(_) | ConfigWarning::UnknownKey(_) if !is_model => {}
+            ConfigWarning::NotModelled(key)
+                if key.contains(".class") || key.starts_with("remote.") =>
+            {
+                notices.push(format!("{warning}; it needs `--engine apache`"));
+            }
+            _ => notices.push(warning.to_string()),
+        }
+    }
+    notices
 }

@@ -9,7 +9,7 @@ use invariants::{
     REAL_RUN_INVARIANTS,
 };
 use locales::Message;
-use machine::{Duration, Instant, SortedMap};
+use machine::{Duration, Instant, JvmFault, SortedMap};
 use report::failure_id::FailureReason;
 use report::run::{
     AllowedLoss, AllowedMetadataLoss, ExemptPeriod, Expectation, InconclusiveKind,
@@ -19,11 +19,12 @@ use report::time::Micros;
 use scenario::action::Action;
 use scenario::known_issue::IssueTrigger;
 use scenario::plan::{Client, Plan, Trigger};
-use world::{NodeId, Panic};
+use world::{Fault, NodeId, Panic};
 
 use crate::deploy::{Deployment, Processes};
 use crate::evaluation::declared_topics::DeclaredTopics;
 use crate::evaluation::expectation_inputs::ExpectationTracker;
+use crate::evaluation::java_programs::ProgramResults;
 use crate::evaluation::memory::MemoryExceeded;
 use crate::evaluation::metadata_loss::MetadataLoss;
 use crate::evaluation::read_back::{self, ReadBack};
@@ -56,6 +57,7 @@ pub(crate) struct Evaluator {
     late_start: Option<InconclusiveReason>,
     pub expectations: ExpectationTracker,
     recovery: RecoveryTracker,
+    programs: ProgramResults,
     declared_topics: DeclaredTopics,
     metadata_loss: MetadataLoss,
     pub partitions: PartitionLog,
@@ -97,6 +99,7 @@ impl Evaluator {
             late_start: None,
             expectations: ExpectationTracker::new(plan),
             recovery: RecoveryTracker::new(plan),
+            programs: ProgramResults::default(),
             declared_topics: DeclaredTopics::default(),
             metadata_loss: MetadataLoss::new(plan),
             partitions: PartitionLog::default(),
@@ -153,6 +156,8 @@ impl Evaluator {
         let mut failures = self.invariants.on_event(node, event, history, &world);
         if let NodeEvent::KafkaClient(event) = event {
             failures.extend(self.invariants.on_kafka_client_event(node, event, history, &world));
+        } else if let NodeEvent::Real(event) = event {
+            self.programs.on_event(node, event, deployment);
         }
         failures
     }
@@ -349,6 +354,7 @@ impl Evaluator {
 
         let mut inconclusive = std::mem::take(&mut self.declared_topics).finish(plan, deployment);
         inconclusive.extend(steps.finish(deployment, log));
+        inconclusive.extend(verdict::unobserved_condition(plan, deployment));
         if is_complete {
             inconclusive.extend(unfinished_steps(
                 plan,
@@ -417,6 +423,7 @@ impl Evaluator {
         let mut expectations =
             self.expectations.finish_conditions(view, &self.partitions, is_complete, log);
         expectations.extend(admin_steps);
+        expectations.extend(self.programs.finish(view.deployment, is_complete, log));
         expectations
     }
 
@@ -453,6 +460,13 @@ impl Evaluator {
         }
 
         let end = deployment.world.now();
+        // A broker with stalls counts as unhealthy, and would not have to serve the read-back.
+        for node in deployment.world.nodes() {
+            let repair = Fault::Jvm { node, fault: JvmFault::ThreadStalls, is_on: false };
+            if deployment.world.would_change(&repair) {
+                deployment.world.apply(&repair);
+            }
+        }
         // The read-back updates the history, but the report describes the end of the scenario.
         let history_at_end = deployment.history.clone();
         let Self { invariants, known, .. } = self;

@@ -4,6 +4,7 @@
 use broker::topic_names;
 use expectations::conditions::ConditionTracker;
 use expectations::outages::ClientActivity;
+use expectations::records::RecordActivity;
 use expectations::recovery::{Health, RecoveryLog};
 use expectations::windows::FiringTimes;
 use expectations::{ClusterState, ExpectationResults, UnmetExpectation};
@@ -171,20 +172,19 @@ impl ExpectationTracker {
             last_used_at: outages::last_used_at(plan, deployment),
             last_fault_at: self.recovery.last_fault_at(),
             has_guests: !plan.guests.is_empty(),
+            has_java_clients: !plan.java_clients.is_empty(),
         };
         expectations::outages::evaluate_limit(plan, impact, &activity, end, &mut results);
         let has_committed_records = deployment.history.kafka.partitions.iter().any(|partition| {
             partition.max_high_watermark > Offset::ZERO
                 && !topic_names::is_internal(&partition.name.topic)
         });
-        expectations::records::evaluate(
-            plan,
-            impact,
-            clients,
+        let records = RecordActivity {
             has_committed_records,
-            end,
-            &mut results,
-        );
+            has_program_records: deployment.history.has_program_records,
+            has_acks_zero_program_records: deployment.history.has_acks_zero_program_records,
+        };
+        expectations::records::evaluate(plan, impact, clients, records, end, &mut results);
         log_results(results, log)
     }
 }

@@ -184,7 +184,10 @@ impl Shortfalls {
                 for replica in replicas.iter().filter(|name| nodes.contains(*name)) {
                     let node = view.deployment.nodes[replica];
                     // A follower of an idle partition stays in the ISR without fetching.
-                    if isr.contains(replica) && view.deployment.are_connected(node, leader) {
+                    if isr.contains(replica)
+                        && view.deployment.are_connected(node, leader)
+                        && !is_in_offline_log_dir(node, &partition, view.deployment)
+                    {
                         continue;
                     }
                     let text = message!("goal-in-sync", "{replica} is not in sync for {partition}");
@@ -328,6 +331,15 @@ impl Shortfalls {
             }
         }
     }
+}
+
+fn is_in_offline_log_dir(
+    node: NodeId,
+    partition: &TopicPartition,
+    deployment: &Deployment,
+) -> bool {
+    let Some(broker) = deployment.history.kafka.broker_on(node) else { return false };
+    broker.offline_log_dirs.iter().any(|directory| directory == broker.log_dir_of(partition))
 }
 
 /// A broker that is not required to recover may still lead, if nothing is wrong with it.

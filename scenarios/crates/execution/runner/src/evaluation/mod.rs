@@ -5,6 +5,7 @@ pub(crate) mod declared_topics;
 pub(crate) mod evaluator;
 pub(crate) mod expectation_inputs;
 pub(crate) mod goal_state;
+pub(crate) mod java_programs;
 pub mod memory;
 pub(crate) mod metadata_loss;
 pub(crate) mod read_back;

@@ -154,7 +154,7 @@ impl ReadBack<'_> {
             for event in &events {
                 history.apply_event(at, node, event);
                 known.on_event(node, event, history);
-                if let NodeEvent::Real(RealEvent::Failed(_)) = event {
+                if let NodeEvent::Real(RealEvent::Failed(_) | RealEvent::Program(_)) = event {
                     failures.extend(invariants.on_event(
                         node,
                         event,
@@ -206,11 +206,25 @@ pub(crate) fn unexplained_gap(
 ) -> Option<InconclusiveReason> {
     let Deployment { history, world, .. } = deployment;
     let kafka = &history.kafka;
+    // Nothing but the read-back shows whether remote storage has kept its records.
+    for (topic, _) in
+        kafka.topics.iter().filter(|(name, state)| state.exists && kafka.is_tiered(name))
+    {
+        if log.unread.as_ref().is_none_or(|unread| unread.iter().any(|name| *name.topic == **topic))
+        {
+            let message = format!("the tiered topic `{topic}` could not be read back");
+            return Some(InconclusiveKind::ReadBackFailed.with(message));
+        }
+    }
+
     let world = SimWorldQuery(world);
     let quorum_leader = history.quorum_leader(&world)?;
 
-    let can_serve = |node: NodeId| {
-        world.is_healthy(node)
+    let can_serve = |node: NodeId, directory: &str| {
+        // A disk that fails spares the broker's other disks, but a stall blocks shared threads.
+        world.0.is_healthy_at(node, directory)
+            && !world.0.has_stalled_disk(node)
+            && !world.has_request_fault(node)
             && deployment.is_advertised_to(client, node)
             && world.has_healthy_connection(client, node)
             && kafka.is_registered(node)
@@ -220,7 +234,8 @@ pub(crate) fn unexplained_gap(
 
     let message = match &log.unread {
         None => {
-            let broker = kafka.brokers.iter().find(|broker| can_serve(broker.node))?;
+            let broker =
+                kafka.brokers.iter().find(|broker| can_serve(broker.node, &broker.log_dir))?;
             format!(
                 "no broker responded to the final read-back, although {} is healthy",
                 broker.name
@@ -233,7 +248,7 @@ pub(crate) fn unexplained_gap(
             // A new leader serves no offsets until it has committed a record (KIP-207).
             let can_replicate = partition.isr.iter().all(|member| {
                 let node = kafka.broker(*member).node;
-                can_serve(node)
+                can_serve(node, kafka.broker(*member).log_dir_of(name))
                     && (node == leader.node || world.has_healthy_connection(node, leader.node))
             });
             let is_readable = can_replicate

@@ -109,8 +109,12 @@ fn why_no_quorum(view: &ClusterView<'_>, nodes: &SortedSet<String>) -> Option<St
         let blocker = history.raft.election_blocker(&|node| nodes.contains(world.name_of(node)))?;
         return Some(format!("no active controller: {blocker}"));
     }
-    let back = view.plan.servers.iter().filter(|server| nodes.contains(*server)).count();
-    let all = view.plan.servers.len();
+    let mut servers = Vec::from_iter(&view.plan.servers);
+    if view.deployment.history.servers.values().any(|server| server.has_dynamic_voters) {
+        servers = view.voters().collect();
+    }
+    let back = servers.iter().filter(|server| nodes.contains(**server)).count();
+    let all = servers.len();
     if view.leader().is_some() || 2 * back > all {
         return None;
     }

@@ -4,11 +4,16 @@
 use invariants::{InvariantFailure, InvariantSet};
 use locales::message;
 use report::failure_id::FailureReason;
-use report::run::{AllowedLoss, Expectation, ExpectationKind, ExpectationStatus};
+use report::impact::Impact;
+use report::run::{
+    AllowedLoss, Expectation, ExpectationKind, ExpectationStatus, InconclusiveKind,
+    InconclusiveReason,
+};
 use scenario::action::ActionKind;
 use scenario::plan::Plan;
 
 use crate::application::RunSetup;
+use crate::deploy::Deployment;
 use crate::observation::cluster_view::ClusterView;
 use crate::observation::invariant_list::EXPECT;
 use crate::observation::run_log::RunLog;
@@ -106,4 +111,34 @@ pub(crate) fn evaluate_admin_steps(
         }
     }
     (expectations, failed)
+}
+
+/// Only one Kafka cluster is observed, so a condition says nothing about the roles in another.
+pub(crate) fn unobserved_condition(
+    plan: &Plan,
+    deployment: &Deployment,
+) -> Option<InconclusiveReason> {
+    let nodes = deployment.foreign_nodes.iter();
+    let names = Vec::from_iter(nodes.map(|node| deployment.world.name_of(*node).to_owned()));
+    let stated =
+        plan.expectations.conditions().find(|stated| stated.condition.needs_roles_of(&names))?;
+    let message = format!(
+        "`{}` depends on another Kafka cluster ({}), which is not observed",
+        stated.text,
+        names.join(", ")
+    );
+    Some(InconclusiveKind::NotSimulated.with(message))
+}
+
+/// Without a history, `server-crashes` cannot tell whether a fault explains an exit.
+pub(crate) fn unobserved_exit(
+    impact: &Impact,
+    deployment: &Deployment,
+) -> Option<InconclusiveReason> {
+    let mut failures = impact.node_failures.iter();
+    let exit = failures.find(|exit| {
+        deployment.foreign_nodes.iter().any(|node| deployment.world.name_of(*node) == exit.node)
+    })?;
+    let message = format!("{}, in another cluster, has exited: {}", exit.node, exit.error);
+    Some(InconclusiveKind::NotSimulated.with(message))
 }

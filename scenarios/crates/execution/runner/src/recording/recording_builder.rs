@@ -88,7 +88,8 @@ impl RecordingBuilder {
         let mut server_nodes = Vec::new();
         let is_kraft = history.kafka.metadata_owner() == MetadataOwner::KRaft;
         let controllers: Vec<NodeId> = if is_kraft {
-            plan.servers.iter().map(|name| deployment.nodes[name]).collect()
+            let nodes = plan.servers.iter().map(|name| deployment.nodes[name]);
+            nodes.filter(|node| !deployment.foreign_nodes.contains(node)).collect()
         } else {
             deployment.controllers.clone()
         };
@@ -136,6 +137,8 @@ impl RecordingBuilder {
             });
         }
 
+        let mut instances = deployment.application.instances.clone();
+        instances.extend(plan.java_clients.iter().map(|client| deployment.nodes[&client.id]));
         let clients = plan.clients.iter().zip(&deployment.clients).map(|(client, node)| Client {
             operation: format!("{}({})", client.work.keyword(), client.id),
             name: client.id.clone(),
@@ -176,7 +179,7 @@ impl RecordingBuilder {
             controller: Default::default(),
             partitions: Vec::new(),
             clients: clients.collect(),
-            instances: deployment.application.instances.iter().map(new_instance).collect(),
+            instances: instances.iter().map(new_instance).collect(),
             guests: deployment.guests.iter().map(new_instance).collect(),
             steps: Vec::new(),
             cuts: Vec::new(),
@@ -203,7 +206,7 @@ impl RecordingBuilder {
             roles,
             controllers,
             clients: deployment.clients.clone(),
-            instances: [&deployment.application.instances[..], &deployment.guests[..]].concat(),
+            instances: [&instances[..], &deployment.guests[..]].concat(),
             acknowledged: SortedMap::new(),
             destinations: SortedMap::new(),
             sample_interval: Duration::from_micros(plan.duration.as_micros() / SAMPLES),
@@ -297,7 +300,7 @@ impl RecordingBuilder {
             self.record_cuts(at, fault);
             self.record_holds(now, fault, world);
         }
-        if let Some(Fault::Wipe { node }) = fault {
+        if let Some(Fault::Wipe { node } | Fault::WipeAt { node, .. }) = fault {
             self.logs.on_wipe(*node, state);
         }
 
@@ -534,7 +537,7 @@ impl RecordingBuilder {
         let is_quorum = voters.is_quorum(ids);
         ensemble
             .state
-            .set(now.as_micros(), EnsembleState { leader, up, voters: ensemble.voters, is_quorum });
+            .set(now.as_micros(), EnsembleState { leader, up, voters: voters.len(), is_quorum });
     }
 
     fn record_controllers(&mut self, now: Instant, state: &History, world: &World<Node>) {
@@ -810,7 +813,8 @@ impl RecordingBuilder {
         for (number, (recorded, partition)) in partitions.enumerate() {
             for replica in &mut recorded.replicas {
                 let Some(seen) = partition.replicas.get(replica.broker) else { continue };
-                let is_wiped = state.kafka.brokers[replica.broker].disk_damage == DiskDamage::Wiped;
+                let is_wiped = state.kafka.brokers[replica.broker].damage_to(&partition.name)
+                    == DiskDamage::Wiped;
                 replica.log_end.set(sample, if is_wiped { 0 } else { seen.log.end().0 });
                 replica
                     .high_watermark
@@ -952,6 +956,7 @@ fn step_kind(action: &ActionKind) -> StepKind {
         | ActionKind::Admin(_)
         | ActionKind::Roll(_)
         | ActionKind::ZooKeeperShell(_)
+        | ActionKind::RunTool(_)
         | ActionKind::Nothing => StepKind::Command,
         _ => StepKind::Condition,
     }

@@ -96,7 +96,8 @@ fn controller_table(plan: &Plan, deployment: &Deployment) -> Table {
             replica.map(|replica| replica.log_end.to_string()),
             running.and_then(|replica| replica.high_watermark).map(|offset| offset.to_string()),
         ];
-        cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())).into()
+        let row = cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned()));
+        without_unobserved_cells(row.into(), node, deployment)
     });
     Table { columns: columns.map(str::to_owned).to_vec(), rows: rows.collect() }
 }
@@ -144,16 +145,29 @@ fn broker_table(deployment: &Deployment) -> Table {
             "no"
         };
 
-        vec![
+        let row = vec![
             world.name_of(*node).to_owned(),
             if id == BrokerId::NONE { "-".to_owned() } else { id.to_string() },
             state,
             registered.to_owned(),
             leads.to_string(),
             follows.to_string(),
-        ]
+        ];
+        without_unobserved_cells(row, *node, deployment)
     });
     Table { columns: columns.map(str::to_owned).to_vec(), rows: rows.collect() }
+}
+
+/// Keeps only the name, id and state of a node in another cluster.
+fn without_unobserved_cells(
+    mut row: Vec<String>,
+    node: NodeId,
+    deployment: &Deployment,
+) -> Vec<String> {
+    if deployment.foreign_nodes.contains(&node) {
+        row[3..].fill("-".to_owned());
+    }
+    row
 }
 
 /// Returns the operation counts and wait times of each client.
@@ -446,6 +460,35 @@ pub(crate) fn warnings(cluster: &Cluster, deployment: &Deployment) -> Vec<String
             "with forceSync=no on {}, a power failure can lose acknowledged writes",
             first_names(&names, 3)
         ));
+    }
+    warnings
+}
+
+/// The warning that only one of several Kafka clusters is observed.
+pub(crate) fn foreign_cluster(deployment: &Deployment) -> Option<String> {
+    let Deployment { foreign_nodes, brokers, world, .. } = deployment;
+    if foreign_nodes.is_empty() {
+        return None;
+    }
+    let observed = brokers.iter().filter(|node| !foreign_nodes.contains(*node));
+    let observed = Vec::from_iter(observed.map(|node| world.name_of(*node)));
+    let foreign = Vec::from_iter(foreign_nodes.iter().map(|node| world.name_of(*node)));
+    Some(format!(
+        "invariants, conditions and the impact cover the cluster of {}, not {}, where only \
+         failures of processes are detected",
+        first_names(&observed, 3),
+        first_names(&foreign, 3)
+    ))
+}
+
+/// A warning for each log directory that a running broker no longer uses.
+pub(crate) fn offline_log_dirs(deployment: &Deployment) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for broker in &deployment.history.kafka.brokers {
+        for directory in broker.offline_log_dirs.iter() {
+            let name = deployment.world.name_of(broker.node);
+            warnings.push(format!("log directory {directory} of {name} is offline at the end"));
+        }
     }
     warnings
 }

@@ -674,6 +674,10 @@ impl ApplicationRun {
     fn inconclusive_reason(&self, log: &RunLog, deployment: &Deployment) -> Option<String> {
         let application = &self.site.application;
         let name = &application.name;
+        if let Some(doubt) = deployment.processes.external.as_ref().and_then(|run| run.doubt()) {
+            return Some(format!("{name} was not evaluated, because {doubt}"));
+        }
+
         let journal = self.site.journal.borrow();
         if let Some(problem) = journal.problem.as_ref().or(self.problem.as_ref()) {
             if journal.has_escaped {

@@ -64,6 +64,7 @@ pub fn faults_of(
         ActionKind::Admin(_)
         | ActionKind::Roll(_)
         | ActionKind::ZooKeeperShell(_)
+        | ActionKind::RunTool(_)
         | ActionKind::Nothing
         | ActionKind::SetRate { .. }
         | ActionKind::Request { .. } => Vec::new(),
@@ -105,6 +106,9 @@ pub fn faults_of(
         }
         ActionKind::ClockDrift { ppm } => {
             on_each(&nodes, |node| Fault::Clock { node, change: ClockFault::Drift { ppm: *ppm } })
+        }
+        &ActionKind::Jvm { fault, is_on } => {
+            on_each(&nodes, |node| Fault::Jvm { node, fault, is_on })
         }
         ActionKind::ServiceTime { per_input, per_byte_nanos } => on_each(&nodes, |node| {
             Fault::ServiceTime { node, per_input: *per_input, per_byte_nanos: *per_byte_nanos }
@@ -213,6 +217,7 @@ pub fn with_fixed_targets(action: &Action, targets: &[String], peers: &[String])
     Action {
         kind: action.kind.clone(),
         change: action.change.clone(),
+        directory: action.directory.clone(),
         targets: Selector::Nodes(targets.to_vec()),
         peers: action.peers.as_ref().map(|_| Selector::Nodes(peers.to_vec())),
     }
@@ -227,13 +232,13 @@ fn side(names: &[String]) -> String {
 }
 
 /// Describes the action for the timeline, with the names of all nodes.
-pub fn describe_action(action: &ActionKind, targets: &[String], peers: &[String]) -> Message {
+pub fn describe_action(action: &Action, targets: &[String], peers: &[String]) -> Message {
     let from = side(targets);
     let nodes = if targets.is_empty() {
         message!("no-node", "no node")
     } else if peers.is_empty() {
         Message::Verbatim(targets.join(", "))
-    } else if action.is_one_way() {
+    } else if action.kind.is_one_way() {
         message!("link-one-way", "{from} to {to}", to = side(peers))
     } else {
         let mut others = peers.to_vec();
@@ -242,7 +247,12 @@ pub fn describe_action(action: &ActionKind, targets: &[String], peers: &[String]
         }
         message!("link-both-ways", "{from} and {to}", to = side(&others))
     };
-    action.message(&nodes)
+    match &action.directory {
+        Some(directory) => {
+            action.kind.message(&message!("nodes-directory", "{@nodes} (directory {directory})"))
+        }
+        None => action.kind.message(&nodes),
+    }
 }
 
 /// Extends a step's description with the request from `client` that triggered the step.

@@ -63,7 +63,11 @@ impl OverlappingFaults {
         for active in &mut self.0 {
             if active.step == step.id {
                 active.end_as_intended(recoveries, now);
-            } else if active.recoveries.iter().any(|recovery| includes(applied, recovery)) {
+            } else if active.recoveries.iter().any(|recovery| includes(applied, recovery))
+                || applied.iter().any(|fault| {
+                    matches!(fault, Fault::DiskAt { .. }) && includes(&active.recoveries, fault)
+                })
+            {
                 active.ended_by.get_or_insert((step.id.clone(), now));
             }
         }
@@ -87,6 +91,9 @@ fn includes(applied: &[Fault], recovery: &Fault) -> bool {
     let is_healed = match *recovery {
         Fault::Heal { from, to } | Fault::Release { from, to } => {
             applied.contains(&Fault::HealAll) || applied.contains(&Fault::Heal { from, to })
+        }
+        Fault::DiskAt { node, ref fault, .. } => {
+            applied.contains(&Fault::Disk { node, fault: fault.clone() })
         }
         _ => false,
     };

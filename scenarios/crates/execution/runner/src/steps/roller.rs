@@ -111,7 +111,7 @@ impl Rollers {
                 let targets = Selector::Nodes(vec![deployment.world.name_of(node).to_owned()]);
                 let change =
                     if kind == ActionKind::Start { step.action.change.clone() } else { None };
-                let action = Action { kind, targets, peers: None, change };
+                let action = Action { kind, targets, peers: None, change, directory: None };
                 let step = PlannedStep { action, is_best_effort: true, ..step.clone() };
                 Some(RollEffect::Execute(Box::new(step)))
             }

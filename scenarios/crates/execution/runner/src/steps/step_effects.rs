@@ -7,7 +7,7 @@
 
 use history::KafkaState;
 use kafka_wire::id::{BrokerId, TopicPartition};
-use machine::{Duration, Instant, SortedMap};
+use machine::{Duration, Instant, JvmFault, SortedMap};
 use report::run::InconclusiveKind::{StepFailed, StepHadNoEffect, StepIncomplete};
 use report::run::{ExecutedStep, InconclusiveReason, StepEffect};
 use report::time::Micros;
@@ -58,6 +58,8 @@ struct ExecutionOutcome {
     corruptions: Vec<Fault>,
     /// The connection filters that the step has added.
     filters: Vec<Fault>,
+    /// The JVM faults that the step has switched on.
+    jvm_faults: Vec<Fault>,
 }
 
 /// The first problem with a step, and how many of its executions had one.
@@ -87,6 +89,7 @@ impl StepEffects {
                 .or_else(|| shortfall(action.peers.as_ref()?, peers)),
             corruptions: Vec::new(),
             filters: Vec::new(),
+            jvm_faults: Vec::new(),
         };
 
         if action.kind.has_targets() && targets.is_empty()
@@ -101,6 +104,8 @@ impl StepEffects {
                 outcome.is_exempted |= !admin.expected_output.is_empty()
                     || admin.expect_exit.is_some_and(|code| code != 0);
             }
+        } else if let ActionKind::RunTool(_) = action.kind {
+            outcome.has_expectation = true;
         } else if let ActionKind::SetRate { interval } = action.kind {
             outcome.effect = effect_on_producers(targets, interval, deployment);
         } else if matches!(
@@ -111,7 +116,9 @@ impl StepEffects {
                 | ActionKind::Nothing
         ) {
             // A proxy or an admin tool executes the action.
-        } else if faults.is_empty() || faults.iter().any(|fault| fault.node().is_none()) {
+        } else if faults.is_empty() && action.directory.is_none()
+            || faults.iter().any(|fault| fault.node().is_none())
+        {
             if !faults.iter().any(|fault| world.would_change(fault)) {
                 let why = why_links_are_unchanged(action, !faults.is_empty());
                 outcome.effect = StepEffect::None(why.to_owned());
@@ -122,6 +129,11 @@ impl StepEffects {
             }
         } else {
             outcome.effect = self.effect_on_nodes(execution, faults, deployment, containers);
+            if matches!(action.kind, ActionKind::Jvm { is_on: true, .. })
+                && !matches!(outcome.effect, StepEffect::None(_))
+            {
+                outcome.jvm_faults.clone_from(faults);
+            }
             // The restart policy has already started the node.
             outcome.is_exempted |= action.kind == ActionKind::Start
                 && action.change.is_none()
@@ -147,9 +159,16 @@ impl StepEffects {
             let mut on_node = faults.iter().filter(|fault| fault.node() == Some(node));
             if on_node.any(|fault| self.has_effect(fault, deployment, containers)) {
                 has_changed = true;
+            } else if let Some(directory) = &execution.action.directory
+                && faults.iter().all(|fault| fault.node() != Some(node))
+            {
+                reasons.push(format!("{name} has no log directory `{directory}`"));
             } else {
                 let why = self.why_node_is_unchanged(&execution.action.kind, node, deployment);
-                reasons.push(format!("{name} {why}"));
+                reasons.push(match &execution.action.directory {
+                    Some(directory) => format!("{name} {why} at `{directory}`"),
+                    None => format!("{name} {why}"),
+                });
             }
         }
         combined_effect(has_changed, &reasons)
@@ -229,6 +248,7 @@ impl StepEffects {
                 Fault::Restart { node }
                     if (waits_for_exit
                         || deployment.application.instances.contains(&node)
+                        || deployment.java_programs.contains_key(&node)
                         || deployment.guests.contains(&node))
                         && self.is_stopping(node, deployment) =>
                 {
@@ -336,6 +356,9 @@ impl StepEffects {
             }
 
             let at = Instant::from_micros(step.at.micros());
+            if !outcome.jvm_faults.is_empty() {
+                outcome.effect = effect_on_jvms(&outcome.jvm_faults, at, deployment);
+            }
             let problem = match (&outcome.effect, &outcome.shortfall) {
                 _ if outcome.is_exempted => None,
                 (StepEffect::None(why), _) => {
@@ -385,6 +408,22 @@ fn combined_effect(has_changed: bool, reasons: &[String]) -> StepEffect {
         (true, false) => StepEffect::Partial(reasons.join(", ")),
         (false, _) => StepEffect::None(reasons.join(", ")),
     }
+}
+
+fn effect_on_jvms(faults: &[Fault], at: Instant, deployment: &Deployment) -> StepEffect {
+    let mut reasons = Vec::new();
+    for fault in faults {
+        if let Fault::Jvm { node, fault, .. } = *fault
+            && !deployment.world.was_injected(node, fault, at)
+        {
+            let name = deployment.world.name_of(node);
+            reasons.push(match fault {
+                JvmFault::ThreadStalls => format!("it stalled no thread of {name}"),
+                JvmFault::ShortWrites => format!("it shortened no write of {name}"),
+            });
+        }
+    }
+    combined_effect(reasons.len() < faults.len(), &reasons)
 }
 
 fn effect_on_producers(

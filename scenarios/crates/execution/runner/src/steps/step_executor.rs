@@ -104,16 +104,21 @@ impl StepExecutor {
             deployment.kraft_nodes.force_standalone(deployment.nodes[survivor]);
         }
 
-        let requested =
-            fault_injection::faults_of(&action.kind, &targets, &peers, plan, deployment);
+        let faults_of = |kind: &ActionKind| {
+            let faults = fault_injection::faults_of(kind, &targets, &peers, plan, deployment);
+            let Some(directory) = &action.directory else { return faults };
+            faults
+                .into_iter()
+                .filter_map(|fault| deployment.limit_to_directory(fault, directory))
+                .collect()
+        };
+        let requested = faults_of(&action.kind);
         let mut faults = requested.clone();
         self.isolations.apply(&action.kind, &targets, deployment, &mut faults);
         if undo.is_some() {
             self.overlaps.step_undone(step, &requested, &faults, now);
         } else {
-            self.overlaps.step_applied(step, &requested, now, |kind| {
-                fault_injection::faults_of(kind, &targets, &peers, plan, deployment)
-            });
+            self.overlaps.step_applied(step, &requested, now, faults_of);
         }
 
         let execution = Execution {
@@ -139,7 +144,7 @@ impl StepExecutor {
             }
         }
 
-        let mut text = fault_injection::describe_action(&action.kind, &targets, &peers);
+        let mut text = fault_injection::describe_action(action, &targets, &peers);
         if let Some(change) = &action.change {
             text = change.describe(text);
         }

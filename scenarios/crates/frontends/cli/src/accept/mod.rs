@@ -7,18 +7,18 @@ use std::ops::RangeInclusive;
 
 use clap::{Args, ValueHint};
 use explore::parallel::in_parallel;
-use report::run::Run;
+use report::run::{Run, Verdict};
 use report::style::Paint;
-use runner::RunObserver;
-use scenario::plan;
 use toml_edit::InlineTable;
 
+use crate::engine_args::EngineArgs;
 use crate::error::CommandError;
 use crate::json::ObjectType;
 use crate::load::{LoadedScenario, TargetArgs};
 use crate::options::{JobsArgs, SeedArgs};
 use crate::progress;
 use crate::signals;
+use crate::single_run::run_once;
 use crate::terminal::{self, Exit};
 use crate::{diagnostics, output};
 
@@ -53,6 +53,8 @@ pub struct AcceptArgs {
     json: bool,
     #[command(flatten)]
     target: TargetArgs,
+    #[command(flatten)]
+    engine: EngineArgs,
 }
 
 pub fn accept(args: &AcceptArgs) -> Exit {
@@ -70,13 +72,9 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, CommandError> {
         help: None,
     })?;
 
-    let imported = args.target.import_cluster()?;
-    let loaded = args.target.load_scenario(file, imported.as_ref())?;
-    if loaded.scenario.apache.is_some() {
-        let message = "`accept` runs on the model, but this run was saved on the Apache engine";
-        let help = "edit [expect] by hand, or remove the [apache] table";
-        return Err(CommandError::unusable_file(file, message, Some(help)));
-    }
+    let mut target = args.target.clone();
+    target.engine = args.engine.clone();
+    let mut loaded = target.load_scenario(file, target.import_cluster()?.as_ref())?;
     if loaded.scenario.cluster_section.is_moved_to(&loaded.cluster) {
         let message = "cannot accept outages observed on a different Kafka version or mode than \
              the scenario's";
@@ -87,10 +85,15 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, CommandError> {
         ));
     }
 
+    target.select_engine(&mut loaded)?;
     loaded.warn_of_settings_not_simulated();
     let runs = run_seeds(&loaded, &seeds);
     if report_other_failure(&runs) {
         return Ok(Exit::Fail);
+    }
+
+    if report_inconclusive(&runs) {
+        return Ok(Exit::Inconclusive);
     }
 
     let entries = expectations::expectations_for(&loaded.scenario, &runs);
@@ -125,6 +128,10 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, CommandError> {
         return Ok(Exit::Fail);
     }
 
+    if report_inconclusive(&runs) {
+        return Ok(Exit::Inconclusive);
+    }
+
     if !args.dry_run {
         output::edit(file.as_ref(), &text)?;
     }
@@ -151,10 +158,7 @@ fn print_result(args: &AcceptArgs, added: &[InlineTable], text: &str) {
 fn run_seeds(scenario: &LoadedScenario, seeds: &RangeInclusive<u64>) -> Vec<Run> {
     let progress = progress::start(None, "starting");
     let on_progress = |done, all| progress.set_message(format!("{done} of {all} runs"));
-    in_parallel(&Vec::from_iter(seeds.clone()), &on_progress, |&seed| {
-        let plan = plan::make_plan(&scenario.scenario, &scenario.cluster, seed);
-        runner::run(&plan, &scenario.cluster, &mut RunObserver::default())
-    })
+    in_parallel(&Vec::from_iter(seeds.clone()), &on_progress, |&seed| run_once(scenario, seed))
 }
 
 /// Prints the first violation that is not an outage. Returns `true` if there is one.
@@ -172,6 +176,18 @@ fn report_other_failure(runs: &[Run]) -> bool {
         }
     }
     false
+}
+
+/// Prints why the first inconclusive run is so. Returns `true` if there is one.
+fn report_inconclusive(runs: &[Run]) -> bool {
+    let Some(run) = runs.iter().find(|run| run.verdict == Verdict::Inconclusive) else {
+        return false;
+    };
+    let reasons =
+        Vec::from_iter(run.inconclusive_reasons.iter().map(|reason| reason.message.as_str()));
+    let message = format!("seed {} is inconclusive: {}", run.seed, reasons.join("; "));
+    diagnostics::print_message(&message, None);
+    true
 }
 
 /// Prints the added lines with their line numbers.

@@ -17,16 +17,16 @@ use scenario::kafka_variant::KafkaVariant;
 
 pub use args::RunArgs;
 pub use reproduce::{rerun_command, shrink_command};
-pub use worker::thread_cpu_micros;
+pub use worker::{RejectedScenario, thread_cpu_micros};
 
 use crate::driver::{self, Driver, DriverEvent, DriverOptions, RunId};
 use crate::error::{CommandError, OutputError};
-use crate::load::{LoadedScenario, check_saveable};
+use crate::load::{LoadedScenario, TargetArgs, check_saveable};
 use crate::output::{Kind, Outputs};
 use crate::terminal::{self, Exit};
 use crate::{diagnostics, engine_args};
 use output::RunOutput;
-use worker::{Jobs, RejectedScenario, RunFiles, SkippedVariant};
+use worker::{Jobs, RunFiles, SkippedVariant};
 
 /// Few results are buffered, because each holds a whole run.
 const BUFFERED_PER_WORKER: usize = 8;
@@ -136,7 +136,7 @@ fn prepare(args: &RunArgs) -> Result<Jobs, CommandError> {
     let RunInputs { imported, scenarios, skipped } = loaded?;
     let files = files?;
 
-    let (scenarios, rejected) = select_engines(args, scenarios)?;
+    let (scenarios, rejected) = select_engines(&args.target, scenarios)?;
     for loaded in &scenarios {
         if !loaded.engine.is_model()
             && (args.metrics.is_some() || !args.monitoring.alerts.is_empty())
@@ -170,15 +170,15 @@ fn prepare(args: &RunArgs) -> Result<Jobs, CommandError> {
 }
 
 /// Sets aside the scenarios that their engine cannot run. Fails if that leaves none.
-fn select_engines(
-    args: &RunArgs,
+pub fn select_engines(
+    target: &TargetArgs,
     scenarios: Vec<LoadedScenario>,
 ) -> Result<(Vec<LoadedScenario>, Vec<RejectedScenario>), CommandError> {
     let mut runnable = Vec::new();
     let mut rejected = Vec::new();
     let mut errors = Vec::new();
     for mut loaded in scenarios {
-        match args.target.select_engine(&mut loaded) {
+        match target.select_engine(&mut loaded) {
             Ok(()) => runnable.push(loaded),
             Err(error) => {
                 let first = &error.diagnostics()[0];

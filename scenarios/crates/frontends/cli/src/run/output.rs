@@ -10,7 +10,7 @@ use monitoring::FaultCase;
 use render::kafka_variants::VariantTable;
 use render::sweep::SweepSummary;
 use render::{html, text};
-use report::run::{Run, Verdict};
+use report::run::{InconclusiveKind, Run, Verdict};
 use report::run_data;
 use report::style::{Paint, Style};
 
@@ -94,6 +94,12 @@ impl RunOutput {
         let is_open = self.print_run(finished);
         self.write_files(finished);
         self.test_alerts(&finished.run);
+        for reason in &finished.run.inconclusive_reasons {
+            if reason.kind == InconclusiveKind::MissingClass {
+                let help = "add the class's jar, Maven artifact or source file to `jars`";
+                self.errors.push(CommandError::usage(reason.message.clone(), help));
+            }
+        }
         is_open
     }
 

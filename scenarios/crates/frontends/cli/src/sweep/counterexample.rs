@@ -39,8 +39,13 @@ impl Counterexample {
         has_html: bool,
     ) -> Result<Self, ScenarioError> {
         let files = sweep.target.files();
-        let (shrunk, interruption) =
-            shrink::with_progress(&loaded.fixed_at(seed), files, seed, Preserve::UnmetExpectation)?;
+        let (shrunk, interruption) = shrink::with_progress(
+            &loaded.fixed_at(seed),
+            files,
+            seed,
+            Preserve::UnmetExpectation,
+            sweep.shrink_budget,
+        )?;
         let text = record::saved_text(&shrunk.scenario);
 
         let name = format!("{}-seed-{seed}.toml", loaded.scenario.name);
@@ -61,7 +66,10 @@ impl Counterexample {
 
         let options = loaded.cluster.import_options.permissions();
         let cluster = TargetCluster::FromScenario.resolve_with(&shrunk.scenario, &options)?;
-        let command = format!("rehearsal run {}", quote(file.as_deref().unwrap_or("FILE")));
+        let mut command = format!("rehearsal run {}", quote(file.as_deref().unwrap_or("FILE")));
+        if shrunk.scenario.commands().is_some() {
+            command += " --allow-commands";
+        }
         let run = explain(&shrunk.scenario, &cluster, seed, &loaded.engine, command, has_html);
         Ok(Self { run, text, file, interruption })
     }

@@ -16,7 +16,10 @@ use super::SweepArgs;
 use crate::driver::RunId;
 use crate::error::CommandError;
 use crate::load::{LoadedScenario, TargetArgs, has_cluster_extension};
-use crate::run::{rerun_command, shrink_command, thread_cpu_micros};
+use crate::run::{
+    RejectedScenario, rerun_command, select_engines, shrink_command, thread_cpu_micros,
+};
+use crate::shrink::ShrinkBudget;
 use crate::single_run::run_once;
 use crate::terminal;
 
@@ -28,6 +31,11 @@ const RUNS_DEFAULT: u64 = 1_000;
 
 pub struct Sweep {
     pub scenarios: Vec<LoadedScenario>,
+    /// The scenarios that the engine cannot run.
+    pub rejected: Vec<RejectedScenario>,
+    /// Where findings are saved, if anywhere.
+    pub findings_directory: Option<PathBuf>,
+    pub shrink_budget: ShrinkBudget,
     pub worker_count: usize,
     pub ends_at: Option<Instant>,
     /// Whether the first run that breaks an expectation ends the sweep.
@@ -41,10 +49,18 @@ pub struct Sweep {
 impl Sweep {
     pub fn load(args: &SweepArgs) -> Result<Self, CommandError> {
         let (target, scenarios) = load_scenarios(args)?;
+        let (scenarios, rejected) = select_engines(&target, scenarios)?;
+        let mut findings_directory = args.findings.clone();
+        if scenarios.iter().any(|loaded| loaded.apache.is_some()) {
+            findings_directory.get_or_insert_with(|| "findings".into());
+        }
         let limit = args.time_limit.map(|limit| Duration::from_micros(limit.as_micros()));
         let last = if limit.is_some() { u64::MAX } else { RUNS_DEFAULT };
         Ok(Self {
             scenarios,
+            rejected,
+            findings_directory,
+            shrink_budget: args.shrink_budget,
             worker_count: args.jobs.count(),
             ends_at: limit.map(|limit| Instant::now() + limit),
             stops_at_counterexample: args.seed.range().is_none()
@@ -183,6 +199,7 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
     target.kafka_versions.clone_from(&args.kafka_versions);
     target.deny = args.deny.clone();
     target.engine = args.engine.clone();
+    target.allow_commands = args.allow_commands;
     target.check_distinct_versions()?;
 
     let imported = target.import_cluster()?;
@@ -193,7 +210,16 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
             loaded.push(target.load_chaos(None, imported)?);
         }
         for name in &scenarios {
-            loaded.push(target.load_chaos(Some(name), imported)?);
+            let next = target.load_chaos(Some(name), imported)?;
+            if next.scenario.application.is_some() {
+                let message = "`sweep` cannot run a scenario with an [application]";
+                return Err(CommandError::unusable_file(
+                    name,
+                    message,
+                    Some("use `rehearsal test`"),
+                ));
+            }
+            loaded.push(next);
         }
     }
 
@@ -209,6 +235,5 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
         }
     }
 
-    loaded.iter_mut().try_for_each(|loaded| target.select_engine(loaded))?;
     Ok((target, loaded))
 }

@@ -1,6 +1,7 @@
 //! `rehearsal sweep`: thousands of runs with random faults, on all cores.
 
 mod counterexample;
+mod findings;
 #[cfg(feature = "fleet")]
 mod fleet;
 mod jobs;
@@ -21,16 +22,18 @@ use scenario::known_issue::KnownIssue;
 use crate::ci_reports::{CiReportArgs, CiReports};
 use crate::diagnostics::{self, exit_of};
 use crate::driver::{self, Driver, DriverEvent, DriverOptions};
-use crate::engine_args::EngineArgs;
+use crate::engine_args::{EngineArgs, EngineName};
 use crate::error::CommandError;
 use crate::json::ObjectType;
 use crate::load::{ImportArgs, LoadedScenario};
 use crate::options::{DenyArgs, JobsArgs, RequestedKafka, SeedArgs, parse_kafka_version};
 use crate::output::{self, Kind, OutputArgs, OutputTarget, Outputs};
 use crate::progress;
-use crate::run::rerun_command;
+use crate::run::{RejectedScenario, rerun_command};
+use crate::shrink::ShrinkBudget;
 use crate::terminal::{self, Exit};
 use counterexample::Counterexample;
+use findings::Findings;
 use jobs::Sweep;
 use store::{Shard, SweepStore};
 
@@ -44,6 +47,9 @@ Examples:
 
   # Use ZooKeeper mode instead
   rehearsal sweep --kafka-version 3.9-zookeeper
+
+  # Search Apache Kafka's own code for an hour, and save the findings
+  rehearsal sweep --engine apache --time-limit 1h
 
   # Inject random faults into a simulation of your cluster for ten minutes
   rehearsal sweep docker-compose.yml --time-limit 10m
@@ -72,7 +78,10 @@ const COMMIT_INTERVAL: Duration = Duration::from_millis(200);
 const BUFFERED_PER_WORKER: usize = 256;
 
 /// The options that select or change runs, and therefore have no effect on stored results.
-const RUN_OPTIONS: [&str; 15] = [
+const RUN_OPTIONS: [&str; 18] = [
+    "allow_commands",
+    "findings",
+    "shrink_time",
     "save",
     "engine",
     "jars",
@@ -112,12 +121,21 @@ pub struct SweepArgs {
     deny: DenyArgs,
     #[command(flatten)]
     engine: EngineArgs,
+    /// Run a scenario's `jars` and `java` clients. Use it only for trusted files
+    #[arg(long)]
+    allow_commands: bool,
     /// Accept the unexplained invariant violations whose ids this file lists, one per line
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     baseline: Option<PathBuf>,
     /// Write the shrunk counterexample to this file [default: SCENARIO-seed-N.toml]
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Output")]
     save: Option<PathBuf>,
+    /// Save the first run with each unexplained violation in this directory, and shrink it after
+    /// the sweep [default: `findings` on the Apache engine]
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, help_heading = "Output")]
+    findings: Option<PathBuf>,
+    #[command(flatten)]
+    shrink_budget: ShrinkBudget,
     /// Store the result of each run in this SQLite database
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     database: Option<PathBuf>,
@@ -242,8 +260,10 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
         let results = fleet::run(server, sweep.clone(), &progress)?;
         progress.finish_and_clear();
         let mut end = None;
+        let mut findings = Findings::new(&sweep, &mut outputs);
         for (run, difference) in results {
             summary.add(&run);
+            findings.add(&run, &summary);
             if let Some(text) = difference {
                 diagnostics::print_message(&text, None);
                 summary.set_incomplete("a run was not deterministic".to_owned());
@@ -251,6 +271,9 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
             }
         }
         let exit = finish(args, &reports, &mut summary)?;
+        if let Some(interruption) = findings.finish(false) {
+            return Ok(interruption);
+        }
         let interruption = show_failure(args, &sweep, &summary, save, html, &mut outputs)?;
         return Ok(end.or(interruption).unwrap_or(exit));
     }
@@ -268,10 +291,12 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
     let shard = Shard { sweep: sweep.name(), part, parts, is_complete: false };
     store.set_shard(&shard).map_err(failed)?;
 
+    let mut findings = Findings::new(&sweep, &mut outputs);
     let mut done = BTreeSet::new();
     // A resumed sweep counts the stored runs and does not repeat them.
     for run in stored {
         summary.add(&run);
+        findings.add(&run, &summary);
         done.insert((run.scenario, run.seed));
     }
 
@@ -281,7 +306,8 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
     } else {
         None
     };
-    let end = run_locally(&sweep, &done, planned, &mut summary, &mut store).map_err(failed)?;
+    let end = run_locally(&sweep, &done, planned, &mut summary, &mut store, &mut findings)
+        .map_err(failed)?;
     if end == Some(Exit::Panicked) {
         return Ok(Exit::Panicked);
     }
@@ -299,11 +325,14 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
         summary.set_incomplete(format!(
             "the time limit expired with {missing} of {planned} runs remaining"
         ));
-    } else {
+    } else if sweep.rejected.is_empty() {
         store.set_shard(&Shard { is_complete: true, ..shard }).map_err(failed)?;
     }
 
     let exit = finish(args, &reports, &mut summary)?;
+    if let Some(interruption) = findings.finish(is_interrupted) {
+        return Ok(interruption);
+    }
     if !is_interrupted {
         let interruption = show_failure(args, &sweep, &summary, save, html, &mut outputs)?;
         return Ok(end.or(interruption).unwrap_or(exit));
@@ -367,6 +396,7 @@ fn run_locally(
     planned: Option<u64>,
     summary: &mut SweepSummary,
     store: &mut SweepStore,
+    findings: &mut Findings<'_>,
 ) -> rusqlite::Result<Option<Exit>> {
     let progress = progress::start(planned.map(|planned| planned - summary.runs()), "starting");
     let options = DriverOptions {
@@ -392,6 +422,9 @@ fn run_locally(
                     end = Some(Exit::NotDeterministic);
                 }
                 summary.add(&run);
+                if !run.failures.is_empty() {
+                    progress.suspend(|| findings.add(&run, summary));
+                }
                 unstored.push(run);
                 if sweep.stops_at_counterexample && summary.first_counterexample().is_some() {
                     driver.stop();
@@ -513,6 +546,11 @@ fn empty_summary(args: &SweepArgs, sweep: &Sweep) -> Result<SweepSummary, Comman
     for loaded in &sweep.scenarios {
         summary.add_scope(loaded.title(), loaded.scope().unwrap_or_default());
     }
+    for RejectedScenario { loaded, reason } in &sweep.rejected {
+        terminal::print_warning(&reason.message);
+        summary.add_skipped(loaded.title(), reason.message.clone());
+        summary.set_incomplete("not every scenario could be run".to_owned());
+    }
     let versions = args.kafka_versions.iter().filter_map(RequestedKafka::approximation);
     let versions =
         versions.filter(|_| sweep.scenarios.iter().any(|loaded| loaded.apache.is_none()));
@@ -551,8 +589,9 @@ fn finish(
     summary: &mut SweepSummary,
 ) -> Result<Exit, CommandError> {
     summary.check_coverage(&COVERAGE_POINTS);
-    // Expected rates of known issues are recorded only for generated clusters.
-    if args.files.is_empty() && args.combine.is_empty() {
+    // Expected rates of known issues are recorded only for the model's generated clusters.
+    let is_apache = args.engine.engine == Some(EngineName::Apache);
+    if args.files.is_empty() && args.combine.is_empty() && !is_apache {
         summary.limit_known_issues(|name, runs| {
             KnownIssue::named(name).map_or(runs, |issue| explore::chaos::runs_max(issue, runs))
         });

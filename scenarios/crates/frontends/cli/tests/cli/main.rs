@@ -262,8 +262,22 @@ fn the_apache_engine_never_falls_back_to_the_model() {
         }
         assert_has(&rehearsal(&[name, "lose-the-leader", "--jars", "."]).err, &["--engine apache"]);
     }
-    assert_has(&rehearsal(&["accept", &saved]).err, &["saved on the Apache engine"]);
+    let accepted = run(command(&["accept", &saved]).env("JAVA_HOME", "/no/such/jdk"));
+    assert_has(&accepted.err, &["needs `java`"]);
     assert_eq!(rehearsal(&["run", &saved, "--engine", "model"]).code, Some(0));
+}
+
+#[test]
+fn no_command_runs_the_model_on_what_needs_the_apache_engine() {
+    let (_directory, file) = scenario(
+        "name = 'a'\nduration = '60s'\ncluster = { controllers = 1, brokers = 1 }\n\
+         clients = [{ id = 'p', java = { main = 'A' } }]",
+    );
+    for name in ["run", "sweep", "shrink", "explain", "accept", "confirm", "ui"] {
+        let output = rehearsal(&[name, &file, "--allow-commands"]);
+        assert_eq!(output.code, Some(3), "{name}");
+        assert_has(&output.err, &["the model does not simulate"]);
+    }
 }
 
 #[test]

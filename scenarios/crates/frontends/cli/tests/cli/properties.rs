@@ -29,6 +29,18 @@ fn sweep(text: &str, options: &[&str]) -> (tempfile::TempDir, Finished) {
 }
 
 #[test]
+#[ignore = "full suite"]
+fn a_sweep_continues_without_an_unsupported_scenario_but_does_not_pass() {
+    let (_directory, other) = scenario(
+        "name = 'other'\nduration = '9s'\n\
+         cluster = { controllers = 1, brokers = 1, features = { 'group.version' = 0 } }",
+    );
+    let (_, swept) = sweep(TEXTBOOK, &[&other, "--seed", "1"]);
+    assert_eq!(swept.code, Some(2), "{}", swept.out);
+    assert_has(&swept.out, &["0 of 1 run failed", "Not run: other"]);
+}
+
+#[test]
 fn a_passing_sweep_says_what_it_tested() {
     let (_, swept) = sweep(TEXTBOOK, &["--seeds", "1..5"]);
     assert_eq!(swept.code, Some(0), "{}", swept.out);
@@ -80,8 +92,12 @@ fn an_unexplained_violation_has_its_own_exit_code_and_a_baseline() {
         .replace("combined = true", "brokers = 3\nbroker-stop-time = '10m'")
         .replace("[cluster]", "chaos = { faults = ['stop'], nodes = 'kafka-1' }\n[cluster]")
         .replace("max-outage = '60s'", "");
-    let (directory, swept) = sweep(&slow, &["--seed", "5"]);
+    let (directory, swept) =
+        sweep(&slow, &["--seed", "5", "--findings", "found", "--shrink-time", "0s"]);
     assert_eq!(swept.code, Some(5), "{}", swept.out);
+    let saved = swept.err.lines().find_map(|line| line.strip_prefix("  saved "));
+    let replay = ["run", "--quiet", "--twice", saved.expect("the finding was saved")];
+    assert_eq!(run(command(&replay).current_dir(&directory)).code, Some(1));
 
     let ids = swept.out.lines().filter_map(|line| line.strip_prefix("  id "));
     let accepted = format!("# Why\n{}\noutage max-outage 1s\n", Vec::from_iter(ids).join("\n"));

@@ -38,6 +38,19 @@ fn a_broker_with_a_published_port_serves_external_clients() {
         .assert_holds();
 }
 
+#[test]
+fn a_condition_on_a_role_in_another_cluster_does_not_pass() {
+    for (state, verdict) in [("registered", Verdict::Inconclusive), ("down", Verdict::Pass)] {
+        let text = format!(
+            "name = 't'\nduration = '9s'\ncluster.from = ['docker-compose.yml']\n\
+             expect.finally = ['not (backup is {state})']"
+        );
+        let scenario = Scenario::parse(&text).expect("the scenario is valid");
+        let runs = scenario.on("../../../apache/mirror-maker/docker-compose.yml").run_unchecked();
+        assert_eq!(runs.expect("the scenario runs")[0].verdict, verdict, "{state}");
+    }
+}
+
 /// The brokers start, a topic is created, and a producer sends records.
 fn just_started(duration: &str) -> Scenario {
     let scenario = format!(
@@ -68,14 +81,14 @@ fn misconfigured_brokers_behave_like_real_kafka() {
     let cases = [
         ("wurstmeister-three-by-mistake", "20s", all_exit),
         // The ZooKeeper servers form three ensembles, and the brokers three clusters.
-        ("wurstmeister-with-listeners", "20s", "controller 0, in another cluster 0, serving 0"),
+        ("wurstmeister-with-listeners", "20s", "controller 0, in another cluster -, serving 0"),
         // The brokers advertise localhost, so the controller cannot connect to the new leaders.
         ("wurstmeister-localhost-addresses", "20s", "controller 0, serving 0, serving 0"),
         // A broker refuses to start if its address or id is already registered.
         ("wurstmeister-one-address", "20s", "controller 0, exited 1 0, exited 1 0"),
         ("debezium-one-id", "20s", "controller 1, exited 1 0, exited 1 0"),
         // Each broker uses its own chroot.
-        ("chroots", "20s", "controller 1, in another cluster 0, in another cluster 0"),
+        ("chroots", "20s", "controller 1, in another cluster -, in another cluster -"),
         // ZooKeeper never has a quorum, so the brokers time out and exit.
         ("confluent-localhost-lists", "45s", all_exit),
         ("confluent-mistakes", "20s", "controller 1, exited 1 0, exited 1 0"),

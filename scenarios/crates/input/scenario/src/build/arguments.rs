@@ -199,10 +199,10 @@ impl Setting {
         }
     }
 
-    pub(super) fn for_zookeeper(self) -> String {
+    pub(super) fn for_zookeeper(self, key: &str) -> String {
         match self {
             Self::Text(text) => text,
-            Self::Flag(flag) => if flag { "yes" } else { "no" }.to_owned(),
+            Self::Flag(flag) => crate::zoo_cfg::flag_text(key, flag),
         }
     }
 }

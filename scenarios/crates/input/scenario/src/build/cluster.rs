@@ -169,7 +169,9 @@ impl Cluster {
 
     /// Sets a `zoo.cfg` property on every server.
     pub fn zookeeper_config(mut self, key: &str, value: impl Into<Setting>) -> Self {
-        self.section.zookeeper_config.insert(key.to_owned(), value.into().for_zookeeper().into());
+        self.section
+            .zookeeper_config
+            .insert(key.to_owned(), value.into().for_zookeeper(key).into());
         self
     }
 

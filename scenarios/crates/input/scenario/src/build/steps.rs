@@ -4,7 +4,6 @@ use std::marker::PhantomData;
 
 use cluster::migration::MetadataMode;
 use kafka_proxy::{Moment, RequestPattern};
-use kafka_wire::Api;
 use machine::Instant;
 
 use super::support::{Errors, collect_errors, setters, take};
@@ -13,7 +12,7 @@ use crate::action::{Action, ActionKind};
 use crate::admin::{AdminAction, AdminToolCommand};
 use crate::file_context::NOWHERE;
 use crate::node_change::NodeChange;
-use crate::request::RequestEntry;
+use crate::request::{RequestApi, RequestEntry};
 use crate::roll::{Gate, Roll, RollOrder};
 use crate::selector::Selector;
 use crate::step::{StepEntry, TimeKeys, default_id, trigger_key};
@@ -119,6 +118,8 @@ impl<Kind> Step<Kind> {
         lasting(span: impl Into<TimeSpan>) => undo_after = Some(span.into().0);
         /// Whether the step may have no effect without making the run inconclusive.
         best_effort(is_set: bool) => is_best_effort = is_set;
+        /// Limits a disk fault to one log directory. Needs the Apache engine.
+        directory(path: &str) => action.directory = Some(path.to_owned());
     }
 
     /// Fires as soon as this condition is true.
@@ -187,13 +188,13 @@ impl<Kind: kind::StartsNodes> Step<Kind> {
 
     /// Changes a `zoo.cfg` setting before the servers start.
     pub fn zookeeper_config(self, key: &str, value: impl Into<Setting>) -> Self {
-        let value = Some(value.into().for_zookeeper());
+        let value = Some(value.into().for_zookeeper(key));
         self.with_change(|change| _ = change.zookeeper_config.insert(key.to_owned(), value))
     }
 
     /// Removes a property from `server.properties` or `zoo.cfg` before the nodes start.
     pub fn remove_config(self, key: &str) -> Self {
-        if crate::zoo_cfg::is_supported(key) {
+        if crate::zoo_cfg::is_known(key) {
             return self.with_change(|change| _ = change.zookeeper_config.insert(key.into(), None));
         }
         self.with_change(|change| _ = change.kafka_config.insert(key.to_owned(), None))
@@ -342,15 +343,15 @@ impl Step<kind::Reassignment> {
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Request {
-    pub(super) api: Api,
+    pub(super) api: RequestApi,
     sender: Option<String>,
     topic: Option<String>,
     nth: u64,
 }
 
 /// Matches the first request that any client sends to this API.
-pub fn request(api: Api) -> Request {
-    Request { api, sender: None, topic: None, nth: 1 }
+pub fn request(api: impl Into<RequestApi>) -> Request {
+    Request { api: api.into(), sender: None, topic: None, nth: 1 }
 }
 
 impl Request {

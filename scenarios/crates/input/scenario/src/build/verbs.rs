@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use broker::zk::zookeeper_shell::ShellCommand;
 use kafka_proxy::RequestFault;
 use kafka_wire::id::TopicPartition;
-use machine::{Duration, SortedMap};
+use machine::{Duration, JvmFault, SortedMap};
 
 use super::kind::{Admin, Reassignment, Roll, Start};
 use super::support::collect_errors;
@@ -13,11 +13,13 @@ use super::{Nodes, Request, Setting, Step, Topic};
 use crate::action::{ActionKind, DiskAction, Filter};
 use crate::admin::{AdminAction, AdminToolCommand};
 use crate::file_context::NOWHERE;
+use crate::java::JavaProgram;
 use crate::request::error_code;
 use crate::roll::{self, TOOLS};
 use crate::selector::Selector;
 use crate::table_reader::TableReader;
 use crate::time::TimeSpan;
+use crate::tool::Tool;
 
 /// Generates a function for each verb whose only argument is its target nodes.
 macro_rules! node_verbs {
@@ -66,6 +68,10 @@ node_verbs! {
     lose_renames = ActionKind::Disk(DiskAction::LoseRenames { on: true });
     /// A power loss leaves a torn last write.
     torn_tail = ActionKind::Disk(DiskAction::TornTail { on: true });
+    /// Stalls threads before some lock acquisitions. Needs the Apache engine.
+    stall_threads = ActionKind::Jvm { fault: JvmFault::ThreadStalls, is_on: true };
+    /// Makes sockets accept only part of some writes. Needs the Apache engine.
+    short_writes = ActionKind::Jvm { fault: JvmFault::ShortWrites, is_on: true };
 }
 
 /// Builds a step from a verb that only takes nodes, such as `kill`. Returns `None` for other verbs.
@@ -485,6 +491,14 @@ pub fn set_znode(path: &str, data: &str) -> Step {
 /// Sets `/controller_epoch` above the KRaft epoch, for a migration rollback.
 pub fn raise_controller_epoch() -> Step {
     shell(ShellCommand::RaiseControllerEpoch)
+}
+
+/// Runs one of Apache's command-line tools, such as `kafka-acls`. Needs the Apache engine.
+pub fn run_tool(name: &str, args: &[&str]) -> Step {
+    let args = args.iter().map(|argument| (*argument).to_owned()).collect();
+    let invocation = JavaProgram { args, ..JavaProgram::default() };
+    let tool = Tool { name: name.to_owned(), invocation };
+    Step::new(ActionKind::RunTool(tool.into()), Selector::NOBODY)
 }
 
 /// A no-op step that only gives a name to a point in time.

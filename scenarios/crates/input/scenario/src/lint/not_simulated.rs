@@ -1,7 +1,7 @@
 //! Finds features that are relevant to a scenario but are not simulated. Settings that do not
 //! affect failure behaviour, such as TLS settings, only appear as notes in the full report.
 
-use broker::config::ConfigWarning;
+use broker::config::{self, ConfigWarning};
 use broker::mechanism::Mechanisms;
 use machine::{SortedMap, SortedSet};
 use report::finding_code::FindingCode;
@@ -14,7 +14,8 @@ use crate::client::ClientEntry;
 use crate::file_context::{Located, Span};
 use crate::selector::is_zone;
 use crate::step::StepEntry;
-use crate::versions;
+use crate::topic::SettingsOf;
+use crate::{node_change, versions, zoo_cfg};
 
 const THROTTLED_RATES: [&str; 2] =
     ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
@@ -46,16 +47,23 @@ pub(super) fn find(lint: &LintContext<'_>) -> Vec<Located<NotSimulated>> {
         container_restart(lint),
         unknown_zones(lint),
         log_dirs(lint),
+        directory_fault(lint),
         throttles(lint),
         quotas(lint),
         log_append_time(lint),
         timestamp_limits(lint),
         adaptive_partitioning(lint),
+        jvm_fault(lint),
         other_features(lint),
         feature_levels(lint),
         upgrade(lint),
+        apache_settings(lint),
+        unknown_settings(lint),
+        zookeeper_settings(lint),
+        tool(lint),
         ignored_settings(lint),
         client_properties(lint),
+        java_client(lint),
     ];
     let approximations = lint.scenario.source.approximations.iter().cloned();
     approximations.chain(found.into_iter().flatten()).collect()
@@ -70,6 +78,11 @@ fn span_of(key: &str, lint: &LintContext<'_>) -> Span {
 
 fn has_finding(code: FindingCode, lint: &LintContext<'_>) -> bool {
     lint.cluster.findings.iter().any(|finding| finding.rule == code)
+}
+
+fn java_client(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let (id, _) = lint.scenario.java_clients().next()?;
+    Some(Located { value: NotSimulated::JavaClient, span: id.span.clone() })
 }
 
 fn state(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
@@ -127,11 +140,79 @@ fn upgrade(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     })
 }
 
+fn jvm_fault(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let mut steps = lint.scenario.steps.iter();
+    let step = steps.find(|step| matches!(step.action.kind, ActionKind::Jvm { .. }))?;
+    let verb = step.action.kind.verb().to_owned();
+    Some(Located { value: NotSimulated::JvmFault { verb }, span: step.span.clone() })
+}
+
+fn tool(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let step = lint.scenario.steps.iter().find(|step| step.action.kind.tool().is_some())?;
+    Some(Located { value: NotSimulated::Tool, span: step.span.clone() })
+}
+
+fn zookeeper_settings(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let mut spans = SortedMap::new();
+    for step in &lint.scenario.steps {
+        for key in step.action.change.iter().flat_map(|change| change.zookeeper_config.keys()) {
+            spans.insert(key.clone(), step.span.clone());
+        }
+    }
+    for (key, value) in &lint.scenario.cluster_section.zookeeper_config {
+        spans.insert(key.clone(), value.span.clone());
+    }
+    spans.retain(|key, _| !zoo_cfg::is_modelled(key));
+    let span = spans.values().next()?.clone();
+    let settings = spans.keys().cloned().collect();
+    Some(Located { value: NotSimulated::ZooKeeperSettings { settings }, span })
+}
+
 fn other_features(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let (step, _) = lint.scenario.admin_steps().find(|(_, admin)| {
         matches!(admin.command, AdminToolCommand::UpgradeFeatures { all: true, .. })
     })?;
     Some(Located { value: NotSimulated::OtherFeatures, span: step.span.clone() })
+}
+
+fn apache_settings(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let section = &lint.scenario.cluster_section;
+    let mut keys = Vec::from_iter(section.topics.iter().flat_map(|topic| topic.config.keys()));
+    for (_, admin) in lint.scenario.admin_steps() {
+        match &admin.command {
+            AdminToolCommand::CreateTopic(new) => keys.extend(new.config.keys()),
+            AdminToolCommand::AlterConfig { config, .. } => keys.extend(config.keys()),
+            _ => {}
+        }
+    }
+    keys.retain(|key| config::topic_keys().all(|modelled| modelled != key.as_str()));
+    for change in lint.scenario.steps.iter().flat_map(|step| &step.action.change) {
+        keys.extend(change.kafka_config.keys().filter(|key| !node_change::is_simulated(key)));
+    }
+    let mut settings = Vec::from_iter(SortedSet::from_iter(keys.into_iter().cloned()));
+    if !section.jars.is_empty() {
+        settings.insert(0, "jars".to_owned());
+    }
+    let span = span_of(settings.first()?, lint);
+    Some(Located { value: NotSimulated::ApacheSettings { settings }, span })
+}
+
+fn unknown_settings(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let section = &lint.scenario.cluster_section;
+    let mut keys =
+        Vec::from_iter(section.kafka_config.keys().chain(section.controller_config.keys()));
+    for change in lint.scenario.steps.iter().flat_map(|step| &step.action.change) {
+        keys.extend(change.kafka_config.keys());
+    }
+    keys.retain(|key| !SettingsOf::Brokers.is_known(key));
+    for (_, admin) in lint.scenario.admin_steps() {
+        if let AdminToolCommand::AlterBrokerConfig { config, .. } = &admin.command {
+            keys.extend(config.keys().filter(|key| !SettingsOf::RunningBrokers.is_known(key)));
+        }
+    }
+    let settings = Vec::from_iter(SortedSet::from_iter(keys.into_iter().cloned()));
+    let span = span_of(settings.first()?, lint);
+    Some(Located { value: NotSimulated::UnknownSettings { settings }, span })
 }
 
 /// Finds the [`IGNORED_LIMITS`] that are set, and any other ignored setting in the scenario's own
@@ -180,11 +261,15 @@ fn client_properties(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     Some(Located { value, span: first_span? })
 }
 
+fn directory_fault(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    let step = lint.scenario.steps.iter().find(|step| step.action.directory.is_some())?;
+    Some(Located { value: NotSimulated::DirectoryFault, span: step.span.clone() })
+}
+
 fn log_dirs(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let mut brokers = Vec::new();
     for broker in &lint.cluster.brokers {
-        let key = if broker.property("log.dirs").is_some() { "log.dirs" } else { "log.dir" };
-        if broker.list(key).count() > 1 {
+        if broker.log_dirs().data.len() > 1 {
             brokers.push(broker.name.clone());
         }
     }

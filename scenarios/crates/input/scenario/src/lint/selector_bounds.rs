@@ -135,7 +135,7 @@ impl LintContext<'_> {
     }
 
     /// All definitions of this topic: in the cluster, and in steps that create it. Empty if the
-    /// topic is reassigned, because the definitions then do not limit its replicas.
+    /// topic may be reassigned, because the definitions then do not limit its replicas.
     fn topics<'t>(&'t self, name: &'t str) -> impl Iterator<Item = &'t Topic> {
         let created = self.scenario.admin_steps().filter_map(|(_, admin)| match &admin.command {
             AdminToolCommand::CreateTopic(topic) => Some(topic),
@@ -145,8 +145,9 @@ impl LintContext<'_> {
             matches!(admin.command, AdminToolCommand::ReassignPartitions { .. })
                 && admin.command.topic() == Some(name)
         });
+        let has_tool = self.scenario.steps.iter().any(|step| step.action.kind.tool().is_some());
         let all = self.cluster.topics.iter().chain(created);
-        all.filter(move |topic| topic.name == name && !is_reassigned)
+        all.filter(move |topic| topic.name == name && !is_reassigned && !has_tool)
     }
 
     /// The brokers that can host a replica of this partition.

@@ -116,6 +116,22 @@ fn librdkafka_names_and_values_mean_the_same_as_those_of_the_java_client() {
 }
 
 #[test]
+fn jars_and_unknown_settings_need_the_apache_engine_and_only_jars_are_commands() {
+    for (key, is_command) in [
+        ("jars = ['a:b:1', 'org.apache.kafka:c', 'lib/d.jar', 'E.java']", true),
+        ("kafka-config = { 'my.plug-in.url' = 'x' }", false),
+    ] {
+        let text = source(&format!("controllers = 3, {key}"), "");
+        let (_, limits) = model_and_approximations(&text);
+        assert!(limits.iter().any(|limit| limit.contains("need `--engine apache`")), "{key}");
+        let saved = good(&good(&text).to_toml());
+        assert_eq!(saved, good(&text));
+        assert_eq!(saved.reject_commands("").is_err(), is_command);
+    }
+    assert!(errors(&source("controllers = 3, jars = ['a:b<c>:1']", "")).contains("is not a jar"));
+}
+
+#[test]
 fn unmodelled_upgrades_and_feature_levels_need_the_apache_engine() {
     let upgrade = |from: &str, to: &str| {
         let step = format!("at = '9s', do = 'restart', nodes = 'kafka-1', kafka-version = '{to}'");

@@ -261,6 +261,8 @@ const STEPS: &[fn(u32) -> Step] = &[
     |n| clock_jump_back("kafka-1", seconds(n)),
     |n| clock_drift("kafka-1", -i64::from(n)),
     |n| service_time("kafka-1", seconds(n), n.into()),
+    |_| stall_threads("kafka-1"),
+    |_| short_writes("shop"),
     |n| resize_disk("kafka-1", u64::from(n) * 1_000_000_000),
     |n| set_rate("shop", n.into()),
     |n| alter_broker_config("kafka-1", [("log.retention.ms", n)]).general(),
@@ -296,6 +298,7 @@ const STEPS: &[fn(u32) -> Step] = &[
     |n| delete_znode(["/controller", "/other"][n as usize % 2]),
     |_| set_znode("/migration", "{}"),
     |_| raise_controller_epoch(),
+    |_| run_tool("kafka-topics", &["--bootstrap-server", "kafka-1:9092", "--list"]),
     |_| nothing(),
 ];
 

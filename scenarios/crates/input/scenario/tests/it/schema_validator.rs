@@ -66,13 +66,6 @@ pub fn validate(value: &Value, schema: &Value, root: &Value, at: &str, errors: &
     }
     for (key, inner) in value.as_object().into_iter().flatten() {
         let at = format!("{at}/{key}");
-        // The only `patternProperties` are `server.N`, `group.N` and `weight.N`.
-        let is_numbered = ["server.", "group.", "weight."].iter().any(|name| key.starts_with(name));
-        let numbered = schema["patternProperties"].as_object().and_then(|all| all.values().next());
-        if is_numbered && let Some(numbered) = numbered {
-            validate(inner, numbered, root, &at, errors);
-            continue;
-        }
         match (&schema["properties"][key], &schema["additionalProperties"]) {
             (Value::Null, Value::Bool(false)) => errors.push(format!("{at}: no such key")),
             (Value::Null, Value::Null) => {}

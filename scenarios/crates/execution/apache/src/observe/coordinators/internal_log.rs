@@ -5,7 +5,7 @@ use kafka_wire::id::TopicPartition;
 use kafka_wire::record_batch::RecordBatchHeader;
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 
-use crate::observe::observer::{Observed, Role};
+use crate::observe::observer::{Observed, Role, log_dirs};
 
 /// Returns `None` unless `path` is a segment of one of the two topics.
 pub fn partition_of(path: &str) -> Option<TopicPartition> {
@@ -32,7 +32,10 @@ pub fn valid_batches(bytes: &Bytes) -> Vec<(RecordBatchHeader, Bytes)> {
 /// The batches of a partition on the observed node's disk, in offset order.
 pub fn read(name: &TopicPartition, observed: &Observed<'_>) -> Vec<(RecordBatchHeader, Bytes)> {
     let Role::Kafka(config) = observed.role else { return Vec::new() };
-    let directory = format!("{}/{name}", config.log_dir);
+    let mut candidates = log_dirs(config).data.into_iter().map(|dir| format!("{dir}/{name}"));
+    let Some(directory) = candidates.find(|dir| !observed.disk.entries(dir).is_empty()) else {
+        return Vec::new();
+    };
     let mut batches = Vec::new();
     for file in observed.disk.entries(&directory) {
         // The cleaner's output has the second suffix while it replaces the old segments.

@@ -94,7 +94,7 @@ fn has_disabled_backoff(found: &RetryLoop, role: &Role) -> bool {
             };
             is_negligible(&config.originals, key)
         }
-        Role::ZooKeeper(_) => false,
+        Role::ZooKeeper(_) | Role::Java(_) => false,
     }
 }
 

@@ -39,7 +39,7 @@ const BUG_CLASSES: [&str; 17] = [
 ];
 
 /// The logger name under which `Main.java` reports a deadlock.
-const DEADLOCK_LOGGER: &str = "rehearsal.Deadlock";
+pub const DEADLOCK_LOGGER: &str = "rehearsal.Deadlock";
 
 #[derive(Debug)]
 pub struct Finding {

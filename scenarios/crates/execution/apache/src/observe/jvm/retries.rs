@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kafka_wire::Api;
-use kafka_wire::error::{self, ErrorCode};
+use kafka_wire::error::ErrorCode;
 use machine::{Conn, Duration, Instant};
 use twox_hash::XxHash3_64;
 
@@ -83,19 +83,13 @@ impl RetryTracker {
             return None;
         }
 
-        let mut errors = BTreeSet::new();
-        let fields = message.response()?.to_value(message.decoded_request()?.version);
-        fields.for_each_error_code(&mut |code| {
-            if code != error::NONE {
-                errors.insert(ErrorCode(code));
-            }
-        });
+        let errors = message.errors()?;
         // Successful polling, as with `fetch.max.wait.ms=0`, is not a retry.
         if errors.is_empty() {
             return None;
         }
         let sender = match role {
-            Role::Client(_) => Sender::Client,
+            Role::Client(_) | Role::Java(_) => Sender::Client,
             _ if request.starts_with(b"raft-client") => Sender::Raft,
             _ => Sender::Server,
         };

@@ -3,6 +3,7 @@
 use std::fmt;
 
 const APACHE_PACKAGES: [&str; 3] = ["kafka.", "org.apache.kafka.", "org.apache.zookeeper."];
+const RUNTIME_PACKAGES: [&str; 4] = ["java.", "jdk.", "sun.", "scala."];
 /// `inLock` and its variants, which would give unrelated deadlocks the same identity.
 const LOCK_HELPERS: [&str; 2] = [".CoreUtils$.in", ".LockUtils.in"];
 const QUOTED_CHARS_MAX: usize = 160;
@@ -40,6 +41,10 @@ fn omitted_frames(line: &str) -> Option<usize> {
     line.strip_prefix("\t... ")?.strip_suffix(" more")?.parse().ok()
 }
 
+fn without_package(frame: &str) -> &str {
+    &frame[frame.find(char::is_uppercase).unwrap_or(0)..]
+}
+
 /// Truncates a message, which may contain a whole request.
 pub fn shorten(message: &str) -> String {
     match message.char_indices().nth(QUOTED_CHARS_MAX) {
@@ -71,9 +76,17 @@ impl<'a> Throwable<'a> {
             .filter(|frame| !LOCK_HELPERS.iter().any(|helper| frame.contains(helper)))
             .find(|frame| APACHE_PACKAGES.iter().any(|package| frame.starts_with(package)));
         match own.or(self.frames.first()) {
-            Some(&frame) => &frame[frame.find(char::is_uppercase).unwrap_or(0)..],
+            Some(&frame) => without_package(frame),
             None => "an unknown method",
         }
+    }
+
+    /// The innermost frame outside the Java and Scala libraries, which may be in the user's code.
+    fn throwing_frame(&self) -> &'a str {
+        let mut frames = self.frames.iter().copied();
+        let found =
+            frames.find(|frame| !RUNTIME_PACKAGES.iter().any(|package| frame.starts_with(package)));
+        found.map_or(self.frame(), without_package)
     }
 
     /// [`Self::frame`] without its file and line: `LogManager.startup`.
@@ -85,7 +98,7 @@ impl<'a> Throwable<'a> {
 
 impl fmt::Display for Throwable<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} at {}", self.simple_class(), self.frame())?;
+        write!(f, "{} at {}", self.simple_class(), self.throwing_frame())?;
         if !self.message.is_empty() {
             write!(f, ": \"{}\"", shorten(self.message))?;
         }

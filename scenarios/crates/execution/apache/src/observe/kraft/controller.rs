@@ -172,7 +172,9 @@ impl ControllerObserver {
             && snapshot.id.offset > self.next_offset
         {
             self.next_offset = snapshot.id.offset;
-            self.metadata.image.load_snapshot(&snapshot.records, &mut MetadataDelta::default())?;
+            let records =
+                Vec::from_iter(snapshot.records.iter().filter(|value| is_tracked(value)).cloned());
+            self.metadata.image.load_snapshot(&records, &mut MetadataDelta::default())?;
         }
 
         let mut own_changes = Vec::new();
@@ -181,7 +183,7 @@ impl ControllerObserver {
                 break;
             }
             self.next_offset = batch.end().offset;
-            for value in &batch.decode().records {
+            for value in batch.decode().records.iter().filter(|value| is_tracked(value)) {
                 let changes = self.metadata.replay(&MetadataRecord::decode(value)?);
                 if self.active_epoch == Some(batch.end().epoch) {
                     own_changes.extend(changes);
@@ -190,4 +192,17 @@ impl ControllerObserver {
         }
         Ok(own_changes)
     }
+}
+
+/// No invariant depends on quotas, ACLs or credentials. A record's type follows its frame version.
+fn is_tracked(record: &[u8]) -> bool {
+    const SCRAM_CREDENTIAL: u8 = 11;
+    const CLIENT_QUOTA: u8 = 14;
+    const ACL: u8 = 18;
+    const REMOVE_ACL: u8 = 19;
+    const REMOVE_SCRAM_CREDENTIAL: u8 = 22;
+    !matches!(
+        record,
+        [_, SCRAM_CREDENTIAL | CLIENT_QUOTA | ACL | REMOVE_ACL | REMOVE_SCRAM_CREDENTIAL, ..]
+    )
 }

@@ -56,7 +56,7 @@ pub struct ReplicaObserver {
 impl ReplicaObserver {
     pub fn new(config: RaftConfig) -> Self {
         Self {
-            dir: partition_dir(&config),
+            dir: cluster::LogDirs::normalise(&partition_dir(&config)).into(),
             config,
             directory_id: Uuid::ZERO,
             log: MetadataLogCopy::default(),

@@ -5,6 +5,9 @@ use kafka_wire::id::{Offset, TopicPartition, Uuid};
 use kafka_wire::record_batch::{RECORD_BATCH_OVERHEAD, RecordBatchHeader};
 use machine::DiskContents;
 
+pub const METADATA_TOPIC: &str = "__cluster_metadata";
+/// Marks the copy of a replica that is being moved to another directory (KIP-113).
+pub const FUTURE_SUFFIX: &str = "-future";
 pub const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
 pub const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 pub const LOG_START_OFFSETS: &str = "log-start-offset-checkpoint";

@@ -3,6 +3,8 @@
 use broker::config::KafkaConfig;
 use broker::event::BrokerEvent;
 use broker::metadata_cache::MetadataCache;
+use cluster::LogDirs;
+use history::{NodeEvent, RealEvent};
 use kafka_wire::id::BrokerEpoch;
 use kafka_wire::messages::UpdateMetadataRequest;
 use kafka_wire::{Api, Request, Response, error};
@@ -10,7 +12,7 @@ use machine::DiskError;
 use process::Activity;
 
 use super::control_requests;
-use crate::observe::observer::Observed;
+use crate::observe::observer::{Observed, log_dirs};
 use crate::observe::text::value_after;
 use crate::observe::wire::KafkaMessage;
 
@@ -84,8 +86,17 @@ impl Lifecycle {
                 cx.emit(BrokerEvent::Registered { epoch });
             }
             ("LogManager", _) if text.starts_with("Stopping serving logs") => {
-                let error = if self.is_disk_full { DiskError::NoSpace } else { DiskError::Io };
-                cx.emit(BrokerEvent::LogDirFailed(error));
+                let error = if std::mem::take(&mut self.is_disk_full) {
+                    DiskError::NoSpace
+                } else {
+                    DiskError::Io
+                };
+                if log_dirs(config).data.len() == 1 {
+                    cx.emit(BrokerEvent::LogDirFailed(error));
+                } else {
+                    let directory = LogDirs::normalise(text.split_once(" in dir ")?.1).into();
+                    cx.emit(NodeEvent::Real(RealEvent::LogDirFailed { directory, error }));
+                }
             }
             _ if self.state == ProcessState::Starting
                 && (text.starts_with("Fatal error during")

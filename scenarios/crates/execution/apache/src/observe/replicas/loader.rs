@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use broker::event::{BrokerEvent, RecoveredLog};
+use cluster::LogDirs;
 use kafka_wire::id::{Offset, TopicPartition};
 use machine::DiskContents;
 
@@ -30,13 +31,21 @@ fn read_checkpoint(
 }
 
 impl LogLoader {
-    pub fn new(log_dir: &str, disk: &dyn DiskContents) -> Self {
-        let clean_shutdown = disk.file_len(&format!("{log_dir}/.kafka_cleanshutdown")).is_some();
+    pub fn new(dirs: &LogDirs, disk: &dyn DiskContents) -> Self {
+        let clean_shutdown = dirs
+            .data
+            .iter()
+            .all(|dir| disk.file_len(&format!("{dir}/.kafka_cleanshutdown")).is_some());
         Self { clean_shutdown, ranges: BTreeMap::new(), snapshots: BTreeMap::new() }
     }
 
     /// Reads a "Completed load of" message. Kafka 2.5 has a format of its own.
     pub fn log_loaded(&mut self, message: &str) -> Option<()> {
+        if value_after::<String>(message, "Log(dir=")
+            .is_some_and(|dir| dir.ends_with(files::FUTURE_SUFFIX))
+        {
+            return Some(());
+        }
         let (partition, labels) = match value_after::<String>(message, " topic=") {
             Some(topic) => {
                 let partition = TopicPartition::new(topic, value_after(message, " partition=")?);
@@ -51,17 +60,45 @@ impl LogLoader {
 
     pub fn finish(
         self,
-        log_dir: &str,
+        dirs: &LogDirs,
         cx: &mut Observed<'_>,
     ) -> BTreeMap<TopicPartition, Partition> {
+        let mut partitions = BTreeMap::new();
+        let mut replicas = Vec::new();
+        for log_dir in &dirs.data {
+            replicas.extend(self.read_directory(log_dir, dirs, &mut partitions, cx));
+        }
+        let clean_shutdown = self.clean_shutdown;
+        cx.emit(BrokerEvent::LogsLoaded { clean_shutdown, replicas: replicas.into() });
+        partitions
+    }
+
+    /// Adds the replicas that Kafka has loaded from one directory to `partitions`.
+    fn read_directory(
+        &self,
+        log_dir: &str,
+        dirs: &LogDirs,
+        partitions: &mut BTreeMap<TopicPartition, Partition>,
+        cx: &mut Observed<'_>,
+    ) -> Vec<RecoveredLog> {
         let high_watermarks = read_checkpoint(cx.disk, log_dir, files::HIGH_WATERMARKS);
         let recovery_points = read_checkpoint(cx.disk, log_dir, files::RECOVERY_POINTS);
 
-        let mut partitions = BTreeMap::new();
+        let entries = cx.disk.entries(log_dir);
+        let mut names: Vec<TopicPartition> =
+            entries.iter().filter_map(|entry| entry.parse().ok()).collect();
+        names.retain(|name| *name.topic != *files::METADATA_TOPIC);
+        names.sort();
+
         let mut replicas = Vec::new();
-        for (name, ranges) in self.ranges {
+        for name in names {
             let mut log = Log::new(log_dir, name.clone());
             let Some(stored_end) = files::log_end(cx.disk, &log.dir) else { continue };
+            // Kafka skips the logs of a directory that fails during startup.
+            let ranges = self.ranges.get(&name);
+            log.report_location(dirs, ranges.is_none(), cx);
+            let Some(ranges) = ranges else { continue };
+            log.check_is_only_copy(dirs, cx);
             let range = ranges.iter().find(|(_, end)| *end == stored_end);
             (log.start, log.end) = *range.unwrap_or(&ranges[0]);
             // Kafka restores the high watermark when the replica gets a role, and logs it then.
@@ -88,9 +125,6 @@ impl LogLoader {
             });
             partitions.insert(name, Partition::new(log, topic_id));
         }
-
-        let clean_shutdown = self.clean_shutdown;
-        cx.emit(BrokerEvent::LogsLoaded { clean_shutdown, replicas: replicas.into() });
-        partitions
+        replicas
     }
 }

@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 
 use broker::event::BrokerEvent;
 use bytes::Bytes;
+use cluster::LogDirs;
+use history::{NodeEvent, RealEvent};
 use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::record_batch::{EndTransactionMarker, split_batches};
-use machine::DiskContents;
+use machine::{DiskContents, parent_dir};
 
 use super::batches::{BatchSplitter, TrackedBatch, is_tracked_whole};
 use super::files;
@@ -48,6 +50,34 @@ impl Log {
             partial_batch: Bytes::new(),
             truncation: None,
             producers: BTreeSet::new(),
+        }
+    }
+
+    pub fn is_in(&self, log_dir: &str) -> bool {
+        parent_dir(&self.dir) == log_dir
+    }
+
+    /// See [`RealEvent::ReplicaLocated`].
+    pub fn report_location(&self, dirs: &LogDirs, is_skipped: bool, cx: &mut Observed<'_>) {
+        if dirs.all().len() > 1 {
+            let partition = self.partition.clone();
+            let directory = parent_dir(&self.dir).into();
+            cx.emit(NodeEvent::Real(RealEvent::ReplicaLocated {
+                partition,
+                directory,
+                is_skipped,
+            }));
+        }
+    }
+
+    /// Called for a log that is loaded or created. An offline directory may hold an older replica
+    /// of the same partition, but the history has only one for each broker.
+    pub fn check_is_only_copy(&self, dirs: &LogDirs, cx: &mut Observed<'_>) {
+        for other in dirs.data.iter().filter(|dir| !self.is_in(dir)) {
+            let copy = format!("{other}/{}", self.partition);
+            if !files::segments(cx.disk, &copy).is_empty() {
+                cx.gaps.push(format!("it has both {} and {copy}", self.dir));
+            }
         }
     }
 

@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use broker::config::KafkaConfig;
 use broker::event::{BrokerEvent, CheckpointKind};
-use cluster::Version;
+use cluster::{LogDirs, Version};
 use kafka_wire::id::{ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid};
 use kafka_wire::messages::LeaderAndIsrRequest;
 use kafka_wire::produce::{ProduceRequest, ProduceResponse};
 use kafka_wire::record_batch::RecordBatchHeader;
 use kafka_wire::topic_names::is_internal;
 use kafka_wire::{Api, Request, Response, error};
-use machine::DiskContents;
+use machine::{DiskContents, parent_dir};
 use process::Activity;
 
 use super::batches::BatchSplitter;
@@ -23,16 +23,16 @@ use super::loader::LogLoader;
 use super::log::Log;
 use super::partition::{Partition, RequestedState};
 use crate::observe::log_line::LogLine;
-use crate::observe::observer::Observed;
+use crate::observe::observer::{Observed, log_dirs};
 use crate::observe::text::{split_context, value_after};
 use crate::observe::wire::KafkaMessage;
 
-const METADATA_TOPIC: &str = "__cluster_metadata";
 /// Earlier releases log only that a new follower starts to fetch.
 const FOLLOWERS_LOGGED_SINCE: Version = Version::exact([2, 6, 0]);
 
 pub struct ReplicaManager {
     config: Rc<KafkaConfig>,
+    dirs: LogDirs,
     /// `None` once the logs are loaded.
     loader: Option<LogLoader>,
     partitions: BTreeMap<TopicPartition, Partition>,
@@ -49,8 +49,10 @@ impl ReplicaManager {
             Some(previous) if config.roles.is_none() => previous.configs,
             _ => LoggedConfigs::default(),
         };
+        let dirs = log_dirs(&config);
         Self {
-            loader: Some(LogLoader::new(&config.log_dir, disk)),
+            loader: Some(LogLoader::new(&dirs, disk)),
+            dirs,
             config,
             partitions: BTreeMap::new(),
             requested_states: BTreeMap::new(),
@@ -79,10 +81,18 @@ impl ReplicaManager {
             }
             Activity::Created { path } if self.loader.is_none() => {
                 let Some((name, base)) = self.segment(path) else { return };
-                let new = Partition::new(Log::new(&self.config.log_dir, name.clone()), Uuid::ZERO);
+                let log = Log::new(parent_dir(parent_dir(path)), name.clone());
+                log.check_is_only_copy(&self.dirs, cx);
+                if !self.partitions.contains_key(&name) {
+                    log.report_location(&self.dirs, false, cx);
+                }
+                let new = Partition::new(log, Uuid::ZERO);
                 self.partitions.entry(name).or_insert(new).log.segment_created(base, cx);
             }
             Activity::Truncated { path, .. } | Activity::Removed { path } => self.shrunk(path, cx),
+            Activity::Renamed { from, to } if from.ends_with(files::FUTURE_SUFFIX) => {
+                self.future_log_renamed(to, cx)
+            }
             Activity::Renamed { from, to } => {
                 self.shrunk(from, cx);
                 let kind = match self.relative(to) {
@@ -91,9 +101,13 @@ impl ReplicaManager {
                     Some(files::LOG_START_OFFSETS) => CheckpointKind::LogStart,
                     _ => return,
                 };
-                let offsets = files::checkpoint(cx.disk, to).into();
+                let mut offsets = files::checkpoint(cx.disk, to);
+                if self.dirs.data.len() > 1 {
+                    // A checkpoint also lists the directory's future logs.
+                    offsets.retain(|(name, _)| self.has_log_in(name, parent_dir(to)));
+                }
                 if self.loader.is_none() {
-                    cx.emit(BrokerEvent::Checkpointed { kind, offsets });
+                    cx.emit(BrokerEvent::Checkpointed { kind, offsets: offsets.into() });
                 }
             }
             Activity::Idle => {
@@ -105,6 +119,23 @@ impl ReplicaManager {
         }
     }
 
+    /// A future log is ignored until it replaces the replica's log, whose end it must have reached.
+    fn future_log_renamed(&mut self, to: &str, cx: &mut Observed<'_>) {
+        // The log of a cancelled move is renamed for deletion.
+        let Some(Ok(name)) = self.relative(to).map(str::parse::<TopicPartition>) else { return };
+        match self.partitions.get_mut(&name) {
+            Some(Partition { log, .. }) if files::log_end(cx.disk, to) == Some(log.end) => {
+                log.dir = to.to_owned();
+                log.report_location(&self.dirs, false, cx);
+            }
+            _ => cx.gaps.push(format!("{to} does not end where the log that it replaces did")),
+        }
+    }
+
+    fn has_log_in(&self, name: &TopicPartition, log_dir: &str) -> bool {
+        self.partitions.get(name).is_some_and(|partition| partition.log.is_in(log_dir))
+    }
+
     /// Called when a file or directory is shortened, renamed or removed.
     fn shrunk(&mut self, path: &str, cx: &mut Observed<'_>) {
         if let Some((name, _)) = self.segment(path)
@@ -112,14 +143,15 @@ impl ReplicaManager {
         {
             partition.log.segment_shrunk(cx);
         } else if let Some(Ok(partition)) = self.relative(path).map(str::parse)
-            && self.partitions.remove(&partition).is_some()
+            && self.has_log_in(&partition, parent_dir(path))
         {
+            self.partitions.remove(&partition);
             cx.emit(BrokerEvent::ReplicaStopped { partition, deleted: true });
         }
     }
 
     fn relative<'a>(&self, path: &'a str) -> Option<&'a str> {
-        path.strip_prefix(self.config.log_dir.trim_end_matches('/'))?.strip_prefix('/')
+        self.dirs.data.iter().find_map(|dir| path.strip_prefix(dir.as_str())?.strip_prefix('/'))
     }
 
     /// The partition and the base offset of a segment file.
@@ -128,7 +160,7 @@ impl ReplicaManager {
         let base = files::segment_base(file)?;
         let name: TopicPartition = dir.parse().ok()?;
         // The KRaft observer follows the metadata log.
-        if *name.topic == *METADATA_TOPIC {
+        if *name.topic == *files::METADATA_TOPIC {
             return None;
         }
         Some((name, base))
@@ -155,7 +187,7 @@ impl ReplicaManager {
                 if starts("Logs loading complete")
                     || starts("Loaded") && text.contains(" logs in ") =>
             {
-                self.partitions = self.loader.take()?.finish(&self.config.log_dir, cx);
+                self.partitions = self.loader.take()?.finish(&self.dirs, cx);
                 self.report_configs(|_| true, cx)?;
             }
             "LogManager" if starts("Created log for") => {
@@ -196,7 +228,7 @@ impl ReplicaManager {
                 }
             }
             "LogCleaner" | "Cleaner" if text.contains("Swapping in cleaned segment") => {
-                let dir: String = value_after(text, "Log(dir=")?;
+                let dir = LogDirs::normalise(&value_after::<String>(text, "Log(dir=")?);
                 let first = Offset(value_after(text, "baseOffset=")?);
                 let last = Offset(value_after(text.rsplit("baseOffset").next()?, "=")?);
                 self.partitions
@@ -233,6 +265,12 @@ impl ReplicaManager {
         let (context, text) = split_context(line.message);
         let Some(name) = value_after(context, "partition=") else { return Some(()) };
         let Some(partition) = self.partitions.get_mut(&name) else { return Some(()) };
+        // A future log differs from the replica's log only in its directory.
+        if self.dirs.data.len() > 1
+            && !partition.log.is_in(&LogDirs::normalise(context.split_once("dir=")?.1))
+        {
+            return Some(());
+        }
         if text.starts_with("Appended message set") {
             partition.unblock(cx);
             // The append was attributed to the replica's role, so the thread must fit that role.

@@ -17,7 +17,7 @@ impl Broker {
     /// The leader of `t-0`, with two records in its log.
     fn leader() -> Self {
         let mut broker =
-            Self::kafka(table::V3_9, "zookeeper.connect=zk:2181 broker.id=1 log.dirs=/kafka");
+            Self::kafka(table::V3_9, "zookeeper.connect=zk:2181 broker.id=1 log.dirs=/kafka,/d2");
         broker.does(Activity::Started);
         broker.logs("kafka.log.LogManager - Loaded 0 logs in 0ms");
         broker.does(Activity::Created { path: SEGMENT.into() });
@@ -90,4 +90,19 @@ fn a_truncation_counts_once_it_reaches_the_file() {
 fn a_log_end_offset_that_contradicts_the_files_is_a_gap() {
     assert_eq!(Broker::leader().leads_from(2).len(), 1);
     assert!(Broker::leader().leads_from(5)[1].starts_with("unexpected log message"));
+}
+
+#[test]
+fn a_future_log_is_ignored_until_it_replaces_the_log() {
+    const FUTURE: &str = "/d2/t-0.1f-future";
+    let promotion = || Activity::Renamed { from: FUTURE.into(), to: "/d2/t-0".into() };
+    let line = "UnifiedLog - [UnifiedLog partition=t-0, dir=/d2] Setting high watermark (offset=1)";
+    let mut broker = Broker::leader();
+    assert!(broker.logs(line).is_empty());
+    assert!(broker.does(promotion())[0].contains("does not end where"));
+
+    broker.files.0.insert("/d2/t-0/00000000000000000000.log", batch(0).to_vec());
+    broker.does(promotion());
+    assert!(broker.does(Activity::Removed { path: "/kafka/t-0".into() }).is_empty());
+    assert_eq!(broker.logs(line), ["sets the high watermark of t-0 to 1"]);
 }

@@ -56,6 +56,11 @@ impl Database {
         self.records.insert(record.header.zxid, record);
     }
 
+    pub fn is_reconfig(&self, zxid: Zxid) -> bool {
+        let txn = self.records.get(&zxid).map(|record| &record.txn);
+        matches!(txn, Some(Txn::SetData { path, .. }) if &**path == "/zookeeper/config")
+    }
+
     pub fn applied(&mut self, zxid: Zxid, cx: &mut Observed<'_>) {
         let Some(record) = self.records.get(&zxid).cloned() else {
             return cx.gaps.push(format!("the content of the applied {zxid} is unknown"));

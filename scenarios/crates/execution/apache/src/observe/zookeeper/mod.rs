@@ -67,7 +67,8 @@ impl Observer for ZooKeeperObserver {
         if *activity == Activity::Started {
             match cx.role {
                 Role::ZooKeeper(config) => {
-                    self.servers.insert(cx.node.to_owned(), QuorumPeer::new(config.clone()));
+                    let server = QuorumPeer::start(config.clone(), self.servers.get(cx.node), cx);
+                    self.servers.insert(cx.node.to_owned(), server);
                 }
                 Role::Kafka(config) if config.roles.is_none() => {
                     let controller = ZkController::new(&config.zookeeper_connect);

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use history::{NodeEvent, RealEvent};
 use locales::{Phrase, phrase};
 use machine::Conn;
 use process::Activity;
@@ -20,6 +21,7 @@ use zookeeper::wire::quorum_packet::{QuorumPacket, QuorumPacketStream};
 use super::database::{self, Database, UNKNOWN_TREE};
 use super::session_tracker::SessionTracker;
 use super::text::{address_of, number_after, session_in, zxid_after};
+use crate::observe::dynamic_config::{DYNAMIC_CONFIG_FILE, DynamicConfig, ZOO_CFG, read_settings};
 use crate::observe::log_line::LogLine;
 use crate::observe::observer::Observed;
 
@@ -48,6 +50,8 @@ struct Learner {
     epoch: Option<Epoch>,
     /// The end of the leader's DIFF, if it sent one.
     diff_to: Option<Zxid>,
+    /// The end of the leader's snapshot, if it sent one.
+    snapshot_to: Option<Zxid>,
     has_received_new_leader: bool,
     has_acked_new_leader: bool,
     /// The commits between SNAP or TRUNC and NEWLEADER, which bypass the request processors.
@@ -58,6 +62,8 @@ struct Learner {
 
 pub struct QuorumPeer {
     config: Rc<QuorumPeerConfig>,
+    /// Replaces the servers of `config`.
+    dynamic_config: Option<DynamicConfig>,
     state: PeerState,
     round: u64,
     db: Database,
@@ -78,10 +84,16 @@ pub struct QuorumPeer {
 }
 
 impl QuorumPeer {
-    pub fn new(config: Rc<QuorumPeerConfig>) -> Self {
-        Self {
+    /// `previous` is the node's last process.
+    pub fn start(
+        config: Rc<QuorumPeerConfig>,
+        previous: Option<&Self>,
+        cx: &mut Observed<'_>,
+    ) -> Self {
+        let mut server = Self {
             db: Database::new(&config),
             config,
+            dynamic_config: None,
             state: PeerState::Starting,
             round: 0,
             sessions: SessionTracker::default(),
@@ -92,7 +104,20 @@ impl QuorumPeer {
             applying: None,
             failure: None,
             is_next_exception_fatal: false,
+        };
+        server.load_dynamic_config(cx);
+        let Some(previous) = previous else { return server };
+        let config = &server.config;
+        if server.dynamic_config.is_none() && previous.dynamic_config.is_some() {
+            cx.emit(NodeEvent::Real(RealEvent::VotersChanged(config.voters().into())));
+        } else if server.dynamic_config.is_some()
+            && (config.servers != previous.config.servers
+                || config.groups != previous.config.groups)
+        {
+            let gap = "a step changed its server list, which only `reconfig` can change now";
+            cx.gaps.push(gap.to_owned());
         }
+        server
     }
 
     pub fn on_activity(&mut self, activity: &Activity, cx: &mut Observed<'_>) {
@@ -120,6 +145,7 @@ impl QuorumPeer {
             }
             Activity::Synced { path, length } => self.db.synced(path, *length, cx),
             Activity::Renamed { to, .. } if to.ends_with("Epoch") => self.epoch_written(to, cx),
+            Activity::Renamed { to, .. } if to == ZOO_CFG => self.load_dynamic_config(cx),
             Activity::Wrote { path, .. } | Activity::Renamed { to: path, .. } => {
                 let Some(zxid) = database::complete_snapshot(path, cx) else { return };
                 // A snapshot that is synced is written to a temporary file first.
@@ -177,8 +203,9 @@ impl QuorumPeer {
             }
             "FastLeaderElection" if says("New election") => {
                 self.lose_role(cx);
+                let is_voter = self.members().voters().contains(self.config.id);
                 if let Some(loading) = &mut self.db.loading
-                    && !self.config.is_observer()
+                    && is_voter
                 {
                     loading.last_zxid = Some(zxid_after(text, "zxid=0x")?);
                 }
@@ -280,11 +307,37 @@ impl QuorumPeer {
         }
     }
 
+    // -- membership
+
+    fn members(&self) -> &QuorumPeerConfig {
+        match &self.dynamic_config {
+            Some(dynamic) => &dynamic.members,
+            None => &self.config,
+        }
+    }
+
+    fn load_dynamic_config(&mut self, cx: &mut Observed<'_>) {
+        let Some(path) = read_settings(ZOO_CFG, cx.disk).remove(DYNAMIC_CONFIG_FILE) else {
+            return;
+        };
+        let Some(dynamic) = DynamicConfig::read(&path, &self.config, cx.disk) else {
+            return cx.gaps.push(format!("cannot interpret {path}"));
+        };
+        if let Some(old) = self.config.servers.get(&self.config.id)
+            && let Some(new) = dynamic.members.servers.get(&self.config.id)
+            && (old.quorum_port != new.quorum_port || old.election_port != new.election_port)
+        {
+            cx.gaps.push("`reconfig` changed its ports".to_owned());
+        }
+        cx.emit(NodeEvent::Real(RealEvent::VotersChanged(dynamic.members.voters().into())));
+        self.dynamic_config = Some(dynamic);
+    }
+
     // -- roles
 
     fn connecting(&mut self, conn: Conn, address: &str, cx: &mut Observed<'_>) {
         let leader = self
-            .config
+            .members()
             .servers
             .iter()
             .find(|(_, server)| address == address_of(&server.host, server.quorum_port));
@@ -453,6 +506,7 @@ impl QuorumPeer {
             QuorumPacket::Diff { zxid } => learner.diff_to = Some(zxid),
             QuorumPacket::Snapshot(tree) => {
                 let zxid = tree.last_zxid();
+                learner.snapshot_to = Some(zxid);
                 cx.emit(Event::SnapshotInstalled { leader, zxid, tree_digest: UNKNOWN_TREE });
             }
             QuorumPacket::Proposal(record) => self.db.remember(database::normalise(record)),
@@ -507,6 +561,12 @@ impl QuorumPeer {
     fn finish_applying(&mut self, cx: &mut Observed<'_>) {
         let Some(zxid) = self.applying.take() else { return };
         self.db.applied(zxid, cx);
+        // A server that cannot write its configuration continues with the new voters anyway.
+        if self.db.is_reconfig(zxid)
+            && self.dynamic_config.as_ref().is_none_or(|stored| stored.version < zxid)
+        {
+            cx.gaps.push(format!("its files lack the configuration of {zxid}"));
+        }
         // The request processors were still running. The history must see the end of the role
         // last, because the server then applies the rest of its log without a trace.
         if let (PeerState::Looking, Some(reason)) = (&self.state, self.failure) {
@@ -517,6 +577,9 @@ impl QuorumPeer {
     fn apply_direct_commits(&mut self, cx: &mut Observed<'_>) {
         let PeerState::Following(learner) = &mut self.state else { return };
         self.db.finish_loading(cx);
+        // A leader starts to forward commits before it takes the snapshot, so the two may overlap.
+        // ZooKeeper's transactions are idempotent for this reason.
+        learner.direct_commits.retain(|zxid| Some(*zxid) > learner.snapshot_to);
         for zxid in learner.direct_commits.drain(..) {
             self.db.applied(zxid, cx);
         }

@@ -52,8 +52,9 @@ impl<'a> ActualState<'a> {
     /// Whether there are other brokers, and this broker is connected to none of them.
     fn is_partitioned_from_brokers(&self, broker: NodeId) -> bool {
         let deployment = self.deployment;
-        let mut others = deployment.brokers.iter().filter(|other| **other != broker).peekable();
-        others.peek().is_some() && others.all(|other| !deployment.are_connected(broker, *other))
+        let brokers = deployment.history.kafka.brokers.iter().map(|other| other.node);
+        let mut others = brokers.filter(|other| *other != broker).peekable();
+        others.peek().is_some() && others.all(|other| !deployment.are_connected(broker, other))
     }
 
     fn can_change_metadata(&self) -> bool {

@@ -348,7 +348,9 @@ impl ClusterQuery for ClusterView<'_> {
                 continue;
             }
             let Some((code, _)) = world.exit_of(tool) else { return false };
-            if code != 0 && !planned.is_best_effort {
+            let program = self.deployment.java_programs.get(&tool);
+            let expected = program.and_then(|program| program.expect_exit).unwrap_or(0);
+            if code != expected && !planned.is_best_effort {
                 return false;
             }
         }
@@ -559,7 +561,7 @@ impl KafkaQuery for ClusterView<'_> {
         if matches!(
             metric,
             GroupMetric::Redelivered | GroupMetric::Skipped | GroupMetric::RejectedCommits
-        ) && !self.plan.guests.is_empty()
+        ) && self.plan.has_custom_clients()
             && self.plan.clients.iter().all(|client| client.work.group() != Some(group))
         {
             return None;

@@ -256,7 +256,8 @@ impl ServiceLog {
         }
 
         let name = deployment.world.name_of(node);
-        let is_startup = is_server && !history.has_started(node);
+        let is_observed = !deployment.foreign_nodes.contains(&node);
+        let is_startup = is_server && is_observed && !history.has_started(node);
         self.count_failure(name, error, is_startup, now);
     }
 

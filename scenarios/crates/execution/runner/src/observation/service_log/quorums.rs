@@ -97,7 +97,7 @@ impl QuorumLog {
             // A leader keeps its followers for a while even if their disks cannot store
             // anything.
             if !voters.could_elect
-                && nodes.iter().any(|node| deployment.world.has_stalled_disk(*node))
+                && nodes.iter().any(|node| deployment.has_stalled_metadata_disk(*node))
             {
                 leader = None;
             }
@@ -302,7 +302,7 @@ fn is_loading(node: NodeId, history: &History) -> bool {
 fn can_vote(node: NodeId, deployment: &Deployment) -> bool {
     let Deployment { world, history, .. } = deployment;
     let is_restarting = world.incarnation(node) > 1 && is_loading(node, history);
-    world.is_up(node) && !world.has_stalled_disk(node) && !is_restarting
+    world.is_up(node) && !deployment.has_stalled_metadata_disk(node) && !is_restarting
 }
 
 fn has_impaired_voter(voters: &[NodeId], deployment: &Deployment) -> bool {

@@ -328,7 +328,8 @@ impl LogRecorder {
         let node = history.kafka.brokers[broker].node;
         let tree = self.tree(LogId::Partition(partition));
         // The history keeps a wiped log until the broker has loaded the new disk.
-        if history.kafka.brokers[broker].disk_damage == DiskDamage::Wiped {
+        let name = &history.kafka.partitions[partition].name;
+        if history.kafka.brokers[broker].damage_to(name) == DiskDamage::Wiped {
             return tree.replace(history.now, node, 0, 0, []);
         }
         // A follower that restarts its log at a later offset keeps none of its batches.
