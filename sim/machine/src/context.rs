@@ -4,7 +4,9 @@ use bytes::Bytes;
 
 use crate::defect::{Defect, DefectSet};
 use crate::rng::name_hash;
-use crate::{Conn, Disk, Duration, Instant, JvmFault, ListenError, Rng, RngKey, WallTime, WorkTime};
+use crate::{
+    Conn, Disk, Duration, Instant, JvmFault, ListenError, Rng, RngKey, WallTime, WorkTime,
+};
 
 /// Executes the requests that a machine makes through its [`Context`], which documents each method.
 #[allow(missing_docs, reason = "`Context` documents the methods")]
