@@ -141,7 +141,7 @@ impl Distribution {
         Ok(())
     }
 
-    /// Adds the classes of the step `stall-threads`, ASM and [`AGENT_JAR`] to the class path.
+    /// Adds the classes of the step `stall-threads`, ASM and the agent's jar to the class path.
     ///
     /// # Errors
     /// Maven cannot download ASM, or the cache is not writable.

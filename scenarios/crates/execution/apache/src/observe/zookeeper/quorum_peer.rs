@@ -224,7 +224,8 @@ impl QuorumPeer {
                     Some((before, _)) => number_after(before, "0x", 16)?,
                     None => number_after(text, "n.round:0x", 16)?,
                 };
-                self.round = self.round.max(round);
+                // The round is a Java `long`, and a vote from outside an election has -1.
+                self.round = self.round.max(u64::try_from(round.cast_signed()).unwrap_or(0));
             }
             "QuorumPeer" if text == "LEADING" => {
                 self.elected(self.config.id, PeerState::Leading { has_sent_epoch: false }, cx);
