@@ -33,7 +33,8 @@ use logs::ProducedLogs;
 use members::Members;
 use operations::{OperationId, Operations};
 use pipelines::Pipelines;
-pub use programs::{ProgramEvent, SentRecord};
+use programs::PendingOperation;
+pub use programs::{ChangedResource, ProgramEvent, RequestId, SentRecord};
 use settings::SHARE_GROUP_STATE;
 pub use settings::ServerProperties;
 use topics::Topics;
@@ -58,6 +59,7 @@ pub struct KafkaModel {
     processes: SortedMap<ClientId, InFlightOperations>,
     /// The open transactions of programs.
     program_transactions: SortedMap<ProducerIdAndEpoch, OperationId>,
+    program_requests: SortedMap<RequestId, Vec<PendingOperation>>,
 }
 
 /// The in-flight operations of a client's running process.

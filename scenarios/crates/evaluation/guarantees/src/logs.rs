@@ -14,6 +14,7 @@ use crate::ClientId;
 use crate::finding::{Finding, FindingSubject, Guarantee, time_left};
 use crate::keys::{self, SentKeyedRecord};
 use crate::operations::{OperationId, ReadView};
+use crate::programs::RequestId;
 use crate::topics::LogRules;
 
 /// `acks=all` in a produce request.
@@ -23,8 +24,8 @@ const ACKS_ALL: i16 = -1;
 pub struct ProducedLogs {
     /// The batches for each partition, in the order in which they were first sent.
     batches: SortedMap<TopicPartition, Vec<SentBatch>>,
-    /// The highest offset in a DeleteRecords request for each partition.
-    deleted_before: SortedMap<TopicPartition, Offset>,
+    /// The offset before which each DeleteRecords request may have deleted a partition's records.
+    deletions: SortedMap<TopicPartition, SortedMap<RequestId, Offset>>,
 }
 
 #[derive(Debug)]
@@ -93,9 +94,10 @@ impl ProducedLogs {
             .expect("the batch was produced")
     }
 
-    pub fn deleted(&mut self, partition: &TopicPartition, before: Offset) {
-        let highest = self.deleted_before.entry(partition.clone()).or_insert(before);
-        *highest = before.max(*highest);
+    pub fn deleted(&mut self, request: RequestId, partition: &TopicPartition, before: Offset) {
+        let requests = self.deletions.entry(partition.clone()).or_default();
+        let bound = requests.entry(request).or_insert(before);
+        *bound = before.min(*bound);
     }
 
     pub fn retried(&mut self, partition: &TopicPartition, client: ClientId, number: u64) {
@@ -132,7 +134,8 @@ impl ProducedLogs {
         read: ReadView<'_>,
     ) -> Vec<Finding> {
         let sent = self.batches.get(partition).map_or(&[][..], Vec::as_slice);
-        let deleted_before = self.deleted_before.get(partition).copied().unwrap_or(Offset::ZERO);
+        let deletions = self.deletions.get(partition).into_iter().flat_map(SortedMap::values);
+        let deleted_before = deletions.copied().max().unwrap_or(Offset::ZERO);
         let log = LogComparison { partition, sent, deleted_before, fetched, rules, wall_ms, read };
         let mut findings = Vec::from_iter(log.wrong_offsets().or_else(|| log.unexpected_batch()));
 

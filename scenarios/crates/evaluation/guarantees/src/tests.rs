@@ -13,7 +13,9 @@ use kafka_wire::id::{BrokerId, Offset, ProducerIdAndEpoch, TopicPartition, Trans
 use kafka_wire::record_batch::{Record, RecordBatchHeader, build_batch};
 use machine::{Duration, Instant, SortedMap};
 
-use crate::{ClientId, KafkaModel, ProgramEvent, SentRecord, ServerProperties};
+use crate::{
+    ChangedResource, ClientId, KafkaModel, ProgramEvent, RequestId, SentRecord, ServerProperties,
+};
 
 const TOOL: ClientId = ClientId(0);
 const CLIENT: ClientId = ClientId(1);
@@ -64,6 +66,11 @@ impl Fixture {
             .map(|finding| finding.message.to_string())
             .collect::<Vec<_>>()
             .join("; ")
+    }
+
+    fn observe_program(&mut self, event: &ProgramEvent) {
+        self.now += Duration::from_millis(1);
+        self.model.observe_program(self.now, event);
     }
 
     fn request(&mut self, command: Command) {
@@ -553,7 +560,7 @@ fn the_committed_record_of_a_program_stays_until_its_deletion_is_requested() {
         ProgramEvent::CommitRequested(producer),
         ProgramEvent::TransactionEnded(producer, TransactionResult::Commit),
     ] {
-        fixture.model.observe_program(fixture.now, &event);
+        fixture.observe_program(&event);
     }
     fixture.assert_accepted();
 
@@ -563,7 +570,75 @@ fn the_committed_record_of_a_program_stays_until_its_deletion_is_requested() {
     fixture.log().batches.clear();
     fixture.log().start = Offset(1);
     fixture.assert_finds("was acknowledged with acks=all, but is deleted");
-    let deletion = ProgramEvent::RecordsDeleted(partition(), Offset(1));
-    fixture.model.observe_program(fixture.now, &deletion);
+    let deletion = |before| ProgramEvent::RecordsDeleted(RequestId(1), partition(), before);
+    fixture.observe_program(&deletion(Offset(i64::MAX)));
     fixture.assert_accepted();
+    fixture.observe_program(&deletion(Offset::ZERO));
+    fixture.assert_finds("was acknowledged with acks=all, but is deleted");
+}
+
+#[test]
+fn a_command_must_take_effect_whether_a_step_or_a_program_sent_it() {
+    let topic = || "t".to_owned();
+    let changed_topic = || ChangedResource::Topic(topic());
+    let config = strings(&[("retention.ms", "2")]);
+    let replicas = [(0, Some(vec![4, 5, 6]))].into();
+    let reassignment = Command::ReassignPartitions {
+        topic: topic(),
+        replicas,
+        is_admin_client: true,
+        throttle: None,
+    };
+    for (command, resource) in [
+        (Command::DeleteTopic { topic: topic() }, changed_topic()),
+        (Command::AddPartitions { topic: topic(), partitions: 2 }, changed_topic()),
+        (Command::AlterConfig { topic: topic(), config }, changed_topic()),
+        (reassignment, ChangedResource::Partition(partition())),
+        (Command::DeleteGroup { group: "g".into() }, ChangedResource::Group("g".into())),
+    ] {
+        let [mut step, mut program] = [(); 2].map(|()| {
+            let mut fixture = Fixture::new(&[("retention.ms", "1")]);
+            fixture.commit(0);
+            fixture.store_offset(0);
+            fixture
+        });
+        step.succeed(command.clone());
+        let expected = step.read_back();
+        assert_ne!(expected, "", "{command:?}");
+
+        let other = ChangedResource::Topic("other".into());
+        for (request, changed, findings) in
+            [(RequestId(1), other, ""), (RequestId(2), resource, &expected)]
+        {
+            program.observe_program(&ProgramEvent::CommandSent(request, command.clone().into()));
+            program.observe_program(&ProgramEvent::Answered(request, vec![changed]));
+            assert_eq!(program.read_back(), findings, "{command:?}");
+        }
+    }
+}
+
+#[test]
+fn the_offsets_of_a_program_take_effect_with_its_response_or_its_transaction() {
+    let sent = |offset, transaction: Option<ProducerIdAndEpoch>| {
+        let offsets = vec![(partition(), Offset(offset))];
+        let is_transactional = transaction.is_some();
+        let commit = OffsetCommit { group: "g".into(), generation: 1, is_transactional, offsets };
+        ProgramEvent::OffsetsSent { request: RequestId(1), commit, transaction }
+    };
+    let mut fixture = Fixture::new(&[]);
+    fixture.observe_program(&sent(1, None));
+    fixture.assert_accepted();
+    let changed = vec![ChangedResource::Partition(partition())];
+    fixture.observe_program(&ProgramEvent::Answered(RequestId(1), changed));
+    fixture.assert_finds("has no offset for t-0");
+
+    let producer = ProducerIdAndEpoch { id: 7, epoch: 0 };
+    fixture.observe_program(&sent(2, Some(producer)));
+    fixture.store_offset(2);
+    fixture.assert_finds("which it has never committed");
+    fixture.observe_program(&ProgramEvent::CommitRequested(producer));
+    fixture.observe_program(&ProgramEvent::TransactionEnded(producer, TransactionResult::Commit));
+    fixture.assert_accepted();
+    fixture.store_offset(1);
+    fixture.assert_finds("it has since committed offset 2");
 }

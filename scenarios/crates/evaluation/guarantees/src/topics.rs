@@ -157,7 +157,12 @@ impl Topics {
         let mut creations = requested.creations.writes();
         let origins = match creations.find(|(operation, _)| read.has_succeeded(*operation)) {
             // All other creation attempts found that the topic already existed.
-            Some((_, Some(only))) if !may_be_deleted => vec![only.clone()],
+            Some((only, _)) if !may_be_deleted => {
+                // A request for the defaults has one variant for each server's defaults.
+                let variants =
+                    requested.creations.writes().filter(|(operation, _)| *operation == only);
+                variants.filter_map(|(_, creation)| creation.clone()).collect()
+            }
             _ => {
                 let mut all: Vec<_> = requested.creations.values().flatten().cloned().collect();
                 if is_automatic {

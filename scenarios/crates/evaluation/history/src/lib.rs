@@ -42,7 +42,7 @@ use zookeeper::quorum::Voters;
 
 pub use committed_state::CommittedState;
 pub use faults::Faults;
-pub use guarantees::{ProgramEvent, SentRecord};
+pub use guarantees::{ChangedResource, ProgramEvent, RequestId, SentRecord};
 pub use kafka::{DiskDamage, KafkaState, MetadataOwner};
 use metadata_wipes::{MetadataStore, MetadataWipes};
 pub use node_event::NodeEvent;

@@ -15,9 +15,9 @@ impl History {
                 self.has_program_records = true;
                 self.has_acks_zero_program_records |= record.acks == 0;
             }
-            ProgramEvent::CommandSent(command) => self.kafka.command_sent(None, command),
+            ProgramEvent::CommandSent(_, command) => self.kafka.command_sent(None, command),
             // What the program reads or skips on behalf of a built-in group is not observed.
-            ProgramEvent::OffsetsSent(commit) => {
+            ProgramEvent::OffsetsSent { commit, .. } => {
                 let mut groups = self.kafka.readers.iter().filter(|reader| reader.is_group);
                 self.has_guests |= groups.any(|group| group.name == commit.group);
             }

@@ -38,7 +38,7 @@ declare_invariant! {
     /// for a future, a latch or the holder of a read lock.
     Deadlocks {
         name: "deadlock",
-        rule: "No threads wait for each other's locks in a cycle.",
+        rule: "No threads wait for each other's locks in a cycle for 250 ms.",
         subscription: Ticks,
     }
 }

@@ -1,6 +1,6 @@
 //! Describes a program's admin requests as the commands that the black-box checks know.
 
-use history::ProgramEvent;
+use history::{ProgramEvent, RequestId};
 use kafka_client::Command;
 use kafka_proxy::frames::TopicNames;
 use kafka_wire::Request;
@@ -10,7 +10,7 @@ use kafka_wire::messages::create_topics_request::CreatableTopic;
 use machine::SortedMap;
 
 // `ConfigResource.Type`
-const TOPIC: i8 = 2;
+pub const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 /// `AlterConfigOp.OpType.SET`
 const SET: i8 = 0;
@@ -18,7 +18,11 @@ const SET: i8 = 0;
 const UNCLEAN: i8 = 1;
 
 /// Returns `None` if a topic cannot be identified.
-pub fn events_of(request: &Request, names: &TopicNames) -> Option<Vec<ProgramEvent>> {
+pub fn events_of(
+    id: RequestId,
+    request: &Request,
+    names: &TopicNames,
+) -> Option<Vec<ProgramEvent>> {
     let mut events = Vec::new();
     match request {
         Request::Metadata(body) if body.allow_auto_topic_creation => {
@@ -31,7 +35,7 @@ pub fn events_of(request: &Request, names: &TopicNames) -> Option<Vec<ProgramEve
                     let partition = TopicPartition::new(topic.name.as_str(), entry.partition_index);
                     // -1 stands for the high watermark.
                     let before = if entry.offset < 0 { i64::MAX } else { entry.offset };
-                    events.push(ProgramEvent::RecordsDeleted(partition, Offset(before)));
+                    events.push(ProgramEvent::RecordsDeleted(id, partition, Offset(before)));
                 }
             }
         }
@@ -39,7 +43,7 @@ pub fn events_of(request: &Request, names: &TopicNames) -> Option<Vec<ProgramEve
             for resource in &body.resources {
                 let name = resource.resource_name.as_str();
                 let config = config_of(resource.configs.iter().map(|new| (&new.name, &new.value)));
-                events.extend(alteration(resource.resource_type, name, config));
+                events.extend(alteration(id, resource.resource_type, name, config));
                 if resource.resource_type == TOPIC {
                     events.push(ProgramEvent::ConfigsReset(name.to_owned()));
                 }
@@ -49,7 +53,7 @@ pub fn events_of(request: &Request, names: &TopicNames) -> Option<Vec<ProgramEve
             for resource in &body.resources {
                 let name = resource.resource_name.as_str();
                 let config = config_of(resource.configs.iter().map(|new| (&new.name, &new.value)));
-                events.extend(alteration(resource.resource_type, name, config));
+                events.extend(alteration(id, resource.resource_type, name, config));
                 if resource.resource_type == TOPIC
                     && resource.configs.iter().any(|new| new.config_operation != SET)
                 {
@@ -59,7 +63,7 @@ pub fn events_of(request: &Request, names: &TopicNames) -> Option<Vec<ProgramEve
         }
         _ => {
             let commands = commands_of(request, names)?.into_iter();
-            events.extend(commands.map(|command| ProgramEvent::CommandSent(command.into())));
+            events.extend(commands.map(|command| ProgramEvent::CommandSent(id, command.into())));
         }
     }
     Some(events)
@@ -138,13 +142,18 @@ fn creation(topic: &CreatableTopic) -> Command {
     }
 }
 
-fn alteration(kind: i8, name: &str, config: SortedMap<String, String>) -> Option<ProgramEvent> {
+fn alteration(
+    id: RequestId,
+    kind: i8,
+    name: &str,
+    config: SortedMap<String, String>,
+) -> Option<ProgramEvent> {
     let command = match kind {
         TOPIC => Command::AlterConfig { topic: name.to_owned(), config },
         BROKER => Command::AlterBrokerConfig { broker: name.parse().ok().map(BrokerId), config },
         _ => return None,
     };
-    Some(ProgramEvent::CommandSent(command.into()))
+    Some(ProgramEvent::CommandSent(id, command.into()))
 }
 
 fn config_of<'a>(
@@ -161,7 +170,7 @@ fn config_of<'a>(
 
 /// Whether brokers are asked to replace timestamps, by which records are identified.
 pub fn sets_log_append_time(event: &ProgramEvent) -> bool {
-    let ProgramEvent::CommandSent(command) = event else { return false };
+    let ProgramEvent::CommandSent(_, command) = event else { return false };
     match &**command {
         Command::CreateTopic { config, .. }
         | Command::AlterConfig { config, .. }

@@ -1,10 +1,11 @@
 //! Tells the black-box checks what `java` clients, tools and the plug-ins of servers request.
 
 mod admin;
+mod responses;
 
 use std::collections::BTreeMap;
 
-use history::{NodeEvent, ProgramEvent, RealEvent, SentRecord};
+use history::{NodeEvent, ProgramEvent, RealEvent, RequestId, SentRecord};
 use kafka_proxy::frames::{self, TopicNames};
 use kafka_wire::id::{Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use kafka_wire::produce::{ProduceRequest, ProduceResponse};
@@ -37,8 +38,12 @@ const DECODED_APIS: [Api; 15] = [
     Api::OffsetDelete,
 ];
 
-/// The records of the unanswered Produce requests on one connection, by correlation id.
-type InFlight = BTreeMap<i32, Vec<SentRecord>>;
+/// The unanswered requests on one connection, by correlation id.
+#[derive(Default)]
+struct InFlight {
+    records: BTreeMap<i32, Vec<SentRecord>>,
+    other_requests: BTreeMap<i32, RequestId>,
+}
 
 #[derive(Default)]
 pub struct ProgramObserver {
@@ -52,6 +57,7 @@ pub struct ProgramObserver {
 struct Decoder {
     names: TopicNames,
     records_sent: u64,
+    last_request: RequestId,
     events: Vec<ProgramEvent>,
 }
 
@@ -116,9 +122,9 @@ impl Decoder {
         match request {
             Request::Produce(_) if is_response => {
                 let Response::Produce(response) = message.response()? else { return None };
-                self.on_acknowledged(&in_flight.remove(&id)?, response);
+                self.on_acknowledged(&in_flight.records.remove(&id)?, response);
             }
-            Request::Produce(body) => _ = in_flight.insert(id, self.on_produce(body)?),
+            Request::Produce(body) => _ = in_flight.records.insert(id, self.on_produce(body)?),
             Request::EndTxn(body) => {
                 use TransactionResult::{Abort, Commit};
                 let producer =
@@ -133,14 +139,34 @@ impl Decoder {
                     self.events.push(ProgramEvent::CommitRequested(producer));
                 }
             }
-            Request::Metadata(_) if is_response => self.names.learn(message.response()?),
-            _ if is_response => {}
-            _ => {
-                self.events.extend(commit_of(request, &self.names).map(ProgramEvent::OffsetsSent));
-                self.events.extend(admin::events_of(request, &self.names)?);
+            _ if is_response => {
+                let sent = in_flight.other_requests.remove(&id)?;
+                match message.response()? {
+                    response @ Response::Metadata(_) => self.names.learn(response),
+                    response => {
+                        self.events.extend(responses::events_of(sent, response, &self.names))
+                    }
+                }
             }
+            _ => _ = in_flight.other_requests.insert(id, self.on_other_request(request)?),
         }
         Some(())
+    }
+
+    fn on_other_request(&mut self, request: &Request) -> Option<RequestId> {
+        self.last_request.0 += 1;
+        let id = self.last_request;
+        if let Some(commit) = commit_of(request, &self.names) {
+            let transaction = match request {
+                Request::TxnOffsetCommit(body) => {
+                    Some(ProducerIdAndEpoch { id: body.producer_id.0, epoch: body.producer_epoch })
+                }
+                _ => None,
+            };
+            self.events.push(ProgramEvent::OffsetsSent { request: id, commit, transaction });
+        }
+        self.events.extend(admin::events_of(id, request, &self.names)?);
+        Some(id)
     }
 
     /// The coordinator of a streams group creates the topics of its topology (KIP-1071).
@@ -150,7 +176,7 @@ impl Decoder {
             && let Some(inner) = frames::decode_request(&envelope.request_data)
             && inner.body.api() == Api::CreateTopics
         {
-            self.events.extend(admin::events_of(&inner.body, &self.names)?);
+            self.on_other_request(&inner.body)?;
         }
         Some(())
     }

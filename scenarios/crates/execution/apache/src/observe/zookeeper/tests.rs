@@ -77,3 +77,16 @@ fn a_failed_multi_has_the_same_digest_before_and_after_it_is_applied() {
     // After the type has changed, the length of the path reads as the error code.
     assert_eq!(digest(Txn::Delete { path: "/a".into() }), digest(Txn::Error { code: 2 }));
 }
+
+#[test]
+fn a_vote_from_outside_an_election_does_not_advance_the_round() {
+    let election = "[q] INFO FastLeaderElection - New election. My id = 1, proposed zxid=0x0";
+    for (voted, next) in [("5", 6), ("ffffffffffffffff", 2)] {
+        let vote =
+            format!("[r] INFO FastLeaderElection - Notification: n.round:0x{voted}, n.sid:2");
+        let lines = [election, &vote, election].map(|line| Activity::Logged(line.into()));
+        let (events, _) = observe_leader(&lines);
+        let expected = NodeEvent::ZooKeeper(QuorumPeerEvent::LookingForLeader { round: next });
+        assert_eq!(events.last(), Some(&expected));
+    }
+}
