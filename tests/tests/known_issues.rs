@@ -251,14 +251,14 @@ fn a_client_that_can_reach_no_broker_has_no_known_issue() {
 /// to the known issue.
 #[test]
 fn a_symptom_on_an_unaffected_release_is_not_a_known_issue() {
-    let source = source_of(scenario_of(KnownIssue::MinIsrChangeErasesElr));
-    let other = "[cluster]\nkafka-version = '4.0'\n\
-                 kraft-mechanisms = { eligible-leader-replicas = 'on' }";
+    let source = source_of(scenario_of(KnownIssue::ReplacedDiskErasesElr));
+    let other = "[cluster]\nkafka-version = '4.3'\n\
+                 kraft-mechanisms = { directory-assignment = 'erases-elr' }";
     let lines = source.lines().filter(|line| !line.starts_with("kafka-version"));
     let source = lines.collect::<Vec<_>>().join("\n").replace("[cluster]", other);
     let run = run_accepting(&source, "*");
     assert!(
-        run.violations.iter().any(|violation| violation.invariant == "recovery"),
+        run.violations.iter().any(|violation| violation.invariant == "eligible-replicas-stay"),
         "{}",
         problems(&run)
     );

@@ -263,8 +263,8 @@ known_issues! {
         what_happens: "Changing min.insync.replicas clears the eligible leader replicas and the \
             last known leader, even for a partition that has no leader. When the partition's \
             replicas recover, none of them is elected.",
-        affects: "Kafka 4.1 and later, with eligible leader replicas",
-        releases: WITH_ELR,
+        affects: "Kafka 4.0 and later, with eligible leader replicas",
+        releases: Releases::Kafka(&["4.0", "4.1", "4.2", "4.3", "4.4"]),
         triggers: &[ConfigChange],
         source: "ReplicationControlManager.removeTopicElrs, TopicDelta.maybeClearElr",
         workaround: "Change min.insync.replicas only while all partitions have a leader. An \
@@ -307,8 +307,8 @@ known_issues! {
             directory, and the resulting metadata record clears the eligible leader replicas. If \
             that broker was the last leader, it is then elected with an empty log, even though \
             another replica has all the records.",
-        affects: "Kafka 4.1 and 4.2, with eligible leader replicas",
-        releases: Releases::Kafka(&["4.1", "4.2"]),
+        affects: "Kafka 4.0 to 4.2, with eligible leader replicas",
+        releases: Releases::Kafka(&["4.0", "4.1", "4.2"]),
         triggers: &[EmptyDisk],
         source: "ReplicationControlManager.handleAssignReplicasToDirs, pull request 20716",
         workaround: "Upgrade to Kafka 4.3 or later. On earlier versions, start a broker with a new \

@@ -142,12 +142,16 @@ impl MetadataReplay {
     ) -> StateChangeReason {
         let is_election = now.leader != was.leader && now.leader.is_some();
         let old_leader = self.image.brokers.get(&was.leader);
+        // One record can make a replica ineligible and elect it uncleanly.
+        let is_unclean =
+            now.leader_recovery_state == RECOVERING && was.leader_recovery_state != RECOVERING;
         if was.replicas.is_empty() {
             StateChangeReason::Created
-        } else if is_election && was.elr.contains(&now.leader) {
+        } else if is_election && was.elr.contains(&now.leader) && !is_unclean {
             StateChangeReason::EligibleReplica
         } else if is_election && now.leader_recovery_state == RECOVERING {
-            if was.elr.is_empty() && was.last_known_elr.contains(&now.leader) {
+            let has_other_candidates = was.elr.iter().any(|id| *id != now.leader);
+            if !has_other_candidates && was.last_known_elr.contains(&now.leader) {
                 StateChangeReason::LastKnownLeader
             } else if was.isr.contains(&now.leader) {
                 StateChangeReason::Offline
