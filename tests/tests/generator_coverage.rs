@@ -132,3 +132,23 @@ fn generation_fails_if_no_listed_fault_applies() {
     assert!(generate("'change-voters', 'delete-group'").is_err());
     assert!(generate("'change-voters', 'kill'").is_ok());
 }
+
+#[test]
+fn a_sweep_keeps_the_expectations_and_the_time_of_programs_and_faults_those_it_names() {
+    let source = "name = 'x'\nduration = '900s'\ncluster = { controllers = 1, brokers = 1 }\n\
+        chaos = { nodes = 'worker' }\nclients = [{ id = 'worker', java = { main = 'W' } }, \
+        { id = 'audit', java = { main = 'A', expect-exit = 0, expect-output = 'ok' } }]";
+    let scenario = scenario::parse(source, "x").expect("the scenario is valid");
+    let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
+    let duration = scenario.duration.value;
+    let source = ChaosSource::Scenario(scenario.into(), cluster.into());
+    let scope = source.scope().expect("the table fits the cluster");
+    assert_eq!(scope.expectations, ["audit exits 0", "audit prints `ok`"]);
+
+    for seed in 1..=20 {
+        let (generated, _) = source.generate(seed).expect("the scenario is valid");
+        assert!(generated.duration.value >= duration);
+        assert!(generated.expect.recovery_phase.is_some_and(|phase| !phase.goal.ends_run));
+        assert_eq!(generated.steps[0].action.targets.to_string(), "worker");
+    }
+}

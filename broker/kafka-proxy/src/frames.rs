@@ -77,11 +77,20 @@ pub struct TopicNames(SortedMap<Uuid, Arc<str>>);
 
 impl TopicNames {
     pub fn learn(&mut self, response: &Response) {
-        let Response::Metadata(metadata) = response else { return };
-        for topic in metadata.topics.iter().filter(|topic| !topic.topic_id.is_nil()) {
-            if let Some(name) = &topic.name {
-                self.0.insert(topic.topic_id, name.as_str().into());
+        match response {
+            Response::Metadata(body) => {
+                for topic in body.topics.iter().filter(|topic| !topic.topic_id.is_nil()) {
+                    if let Some(name) = &topic.name {
+                        self.0.insert(topic.topic_id, name.as_str().into());
+                    }
+                }
             }
+            Response::CreateTopics(body) => {
+                for topic in body.topics.iter().filter(|topic| !topic.topic_id.is_nil()) {
+                    self.0.insert(topic.topic_id, topic.name.as_str().into());
+                }
+            }
+            _ => {}
         }
     }
 

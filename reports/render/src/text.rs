@@ -698,6 +698,9 @@ pub(crate) fn reader_summary(reader: &ReaderSummary) -> String {
     let name = reader_name(reader);
     let topic = &reader.topic;
     let mut text = match (reader.committed, reader.read) {
+        (0, 0) if reader.resets_to_end => {
+            format!("{name} read nothing, because {topic} has no new committed records")
+        }
         (0, 0) => format!("{name} read nothing, because {topic} has no committed records"),
         (1, 1) => format!("{name} read the only committed record from {topic}"),
         _ => format!("{name} read {share} {committed} committed records from {topic}"),

@@ -68,6 +68,7 @@ pub enum JvmSymptom {
     DeadThread,
     Deadlock,
     RetryLoop,
+    LogGap,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -54,6 +54,17 @@ declare_invariant! {
     }
 }
 
+declare_invariant! {
+    /// A follower fetches from the end of its log, so it would join the ISR without the missing
+    /// records. Kafka keeps such a gap if a power loss follows a segment roll closely. Partitions
+    /// that any broker has compacted are not checked.
+    LogGaps {
+        name: "recovered-log-has-gap",
+        rule: "A restarted broker's logs lack no offsets between their segments.",
+        subscription: Ticks,
+    }
+}
+
 /// Defines an invariant that reports the failures with one symptom, once for each identity.
 macro_rules! reports_symptom {
     ($invariant:ident, $symptom:ident) => {
@@ -82,6 +93,7 @@ reports_symptom!(UnexpectedExceptions, Exception);
 reports_symptom!(DeadThreads, DeadThread);
 reports_symptom!(Deadlocks, Deadlock);
 reports_symptom!(RetryBackoff, RetryLoop);
+reports_symptom!(LogGaps, LogGap);
 
 fn report(failure: &JvmFailure, cx: &mut InvariantContext<'_>) {
     let mut violation = InvariantFailure::new(

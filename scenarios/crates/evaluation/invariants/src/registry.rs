@@ -153,6 +153,7 @@ pub const JVM_INVARIANTS: &[InvariantDefinition] = &[
     jvm::DeadThreads::DEFINITION,
     jvm::Deadlocks::DEFINITION,
     jvm::RetryBackoff::DEFINITION,
+    jvm::LogGaps::DEFINITION,
 ];
 
 /// The invariants that can be evaluated on a real Kafka cluster. They need only committed metadata,

@@ -101,11 +101,13 @@ pub enum ChaosFault {
     Roll,
     /// Unregisters a KRaft broker that is permanently lost.
     UnregisterBroker,
+    StallThreads,
+    ShortWrites,
 }
 
 impl ChaosFault {
     /// All kinds with their keywords.
-    pub const ALL: [(&str, Self); 41] = [
+    pub const ALL: [(&str, Self); 43] = [
         ("kill", Self::Kill),
         ("stop", Self::Stop),
         ("power-loss", Self::PowerLoss),
@@ -147,10 +149,17 @@ impl ChaosFault {
         ("fail-requests", Self::FailRequests),
         ("roll", Self::Roll),
         ("unregister-broker", Self::UnregisterBroker),
+        ("stall-threads", Self::StallThreads),
+        ("short-writes", Self::ShortWrites),
     ];
 
     pub fn keyword(self) -> &'static str {
         keyword_of(&Self::ALL, &self)
+    }
+
+    /// Whether only the Apache engine has this fault. It is only injected if the scenario lists it.
+    pub fn needs_jvm(self) -> bool {
+        matches!(self, Self::StallThreads | Self::ShortWrites)
     }
 
     /// Whether this fault can lose acknowledged data. Such faults are only injected if the scenario

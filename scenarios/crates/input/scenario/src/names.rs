@@ -42,7 +42,7 @@ pub struct ScenarioNames {
     /// The clients, in the order in which the scenario declares them.
     pub clients: Vec<String>,
     /// The `java` clients among [`Self::clients`].
-    java_clients: Vec<String>,
+    pub java_clients: Vec<String>,
     /// The guest programs that a test adds.
     pub guests: Vec<String>,
     /// The nodes of the application.

@@ -201,6 +201,8 @@ fn reject_unbounded_faults(
         ChaosFault::Roll,
         ChaosFault::DeleteTopic,
         ChaosFault::UnregisterBroker,
+        ChaosFault::StallThreads,
+        ChaosFault::ShortWrites,
     ];
     if let Some(fault) = section.faults.iter().find(|fault| unbounded.contains(fault)) {
         let message =
@@ -220,6 +222,7 @@ fn domains(
 ) -> Vec<Vec<String>> {
     let mut remaining: Vec<String> = names.cluster_nodes().cloned().collect();
     if let Some(selected) = section.nodes.as_ref().and_then(|nodes| names.static_nodes(nodes)) {
+        remaining.extend(names.java_clients.iter().cloned());
         remaining.retain(|node| selected.contains(node));
     }
 
@@ -229,6 +232,8 @@ fn domains(
     for nodes in zones.chain(power_groups(base, names).into_values()) {
         domains.push(remaining.extract_if(.., |node| nodes.contains(node)).collect());
     }
+    // Only programs are left, and each has a host of its own.
+    domains.extend(remaining.into_iter().map(|program| vec![program]));
     domains.retain(|nodes| !nodes.is_empty());
     domains
 }

@@ -11,8 +11,8 @@ use scenario::build::{
     elect_leaders, elect_partition_leader, elect_topic_leaders, fail_syncs, fail_writes,
     force_standalone, full_disk, isolate, kill, latency, list_topics, lose_renames, lying_fsync,
     packet_loss, partition, partition_one_way, pause, power_loss, read_back, reassign_partitions,
-    remove_voter, service_time, slow_disk, slow_fsync, stall_disk, start, stop, torn_tail,
-    unregister_broker, verify_reassignment, wipe,
+    remove_voter, service_time, short_writes, slow_disk, slow_fsync, stall_disk, stall_threads,
+    start, stop, torn_tail, unregister_broker, verify_reassignment, wipe,
 };
 use scenario::chaos::ChaosFault;
 use scenario::client::{ClientEntry, ClientWorkload, KnownServers};
@@ -178,6 +178,11 @@ impl<'a> FaultGenerator<'a> {
             && lost.is_empty()
         {
             generated.extend(self.topic_deletion(topic, clients));
+        }
+        for kind in &self.swarm.jvm_faults {
+            let make = if *kind == ChaosFault::StallThreads { stall_threads } else { short_writes };
+            let step = make(Selector::nodes(&self.swarm.nodes)).lasting(self.share(100));
+            generated.push(fault_at(FIRST_FAULT_AT, kind.keyword(), step));
         }
         generated.extend(self.retirement());
         generated
@@ -774,7 +779,10 @@ impl<'a> FaultGenerator<'a> {
                 };
                 unregister_broker(Selector::node(broker)).at(self.healed_at).general()
             }
-            ChaosFault::DeleteTopic | ChaosFault::Roll => {
+            ChaosFault::DeleteTopic
+            | ChaosFault::Roll
+            | ChaosFault::StallThreads
+            | ChaosFault::ShortWrites => {
                 unreachable!("these faults are generated once per run")
             }
         };

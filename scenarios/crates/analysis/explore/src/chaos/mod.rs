@@ -198,7 +198,7 @@ fn survivable_faults() -> Vec<ChaosFault> {
     ChaosFault::ALL
         .into_iter()
         .map(|(_, fault)| fault)
-        .filter(|fault| !fault.destroys_data())
+        .filter(|fault| !fault.destroys_data() && !fault.needs_jvm())
         .collect()
 }
 
@@ -349,7 +349,7 @@ fn generate(
 
     let recovery = build::recovers(recovery_time, time_of(last_step))
         .nodes(nodes)
-        .ends_run(!swarm.is_long_run && property.allows_early_end());
+        .ends_run(!swarm.is_long_run && property.allows_early_end(healed_at));
     let scenario = property.add_to(scenario.try_into()?, last_step, healed_at, &lost);
     Ok(relax_invariants(scenario.expect(recovery.into_phase(new_clients)), base, &swarm))
 }
@@ -476,6 +476,8 @@ struct Swarm {
     seed: u64,
     /// The fault types enabled for this seed.
     faults: Vec<ChaosFault>,
+    /// The enabled fault types that last throughout.
+    jvm_faults: Vec<ChaosFault>,
     /// The nodes that faults can target.
     nodes: Vec<String>,
     /// The clients whose failure a coordinator has to handle.
@@ -526,7 +528,8 @@ impl Swarm {
             && !names.brokers.is_empty()
             && base.application.is_none()
             && (faults.len() == 1 || rng("roll").random_ratio(1, 6));
-        // These two occur at most once per run, so they are not generated like the other faults.
+        // These occur at most once per run, so they are not generated like the other faults.
+        let jvm_faults = Vec::from_iter(faults.extract_if(.., |fault| fault.needs_jvm()));
         faults.retain(|fault| ![ChaosFault::DeleteTopic, ChaosFault::Roll].contains(fault));
         // The generator needs at least one kind to choose from, and this one is harmless.
         if faults.is_empty() {
@@ -610,6 +613,7 @@ impl Swarm {
                 && rng("maintenance").random_ratio(3, 4),
             seed,
             faults,
+            jvm_faults,
             at_once: rng("at-once").between(1, most),
             nodes,
             count: rng("count").between(1, 12),
@@ -641,6 +645,8 @@ impl Swarm {
         let servers_max = voters.saturating_sub(1) / 2;
         let brokers_max = names.brokers.len().saturating_sub(1);
         let mut candidates = self.nodes.clone();
+        // A program that never comes back could not meet its expectations.
+        candidates.retain(|node| !names.java_clients.contains(node));
         rng.shuffle(&mut candidates);
 
         let mut lost: Vec<String> = Vec::new();

@@ -15,6 +15,7 @@ pub(super) struct RunRequirements {
     expect: Expectations,
     /// The scenario's own `duration`.
     duration: Duration,
+    has_programs: bool,
     /// The operations whose outages nothing restricts.
     unrestricted: Vec<&'static str>,
     pub claims: Vec<String>,
@@ -52,6 +53,11 @@ impl RunRequirements {
         }
         expect.lists_outages = is_whole;
         claims.splice(..0, expect.claims());
+        for (id, program) in scenario.java_clients() {
+            let id = &id.value;
+            claims.extend(program.expect_exit.map(|code| format!("{id} exits {code}")));
+            claims.extend(program.expect_output.iter().map(|text| format!("{id} prints `{text}`")));
+        }
 
         let mut not_applicable = written.claims();
         not_applicable.retain(|claim| !claims.contains(claim));
@@ -63,7 +69,14 @@ impl RunRequirements {
             }
         }
 
-        Self { expect, duration: scenario.duration.value, unrestricted, claims, not_applicable }
+        Self {
+            expect,
+            duration: scenario.duration.value,
+            has_programs: scenario.java_clients().next().is_some(),
+            unrestricted,
+            claims,
+            not_applicable,
+        }
     }
 
     /// The longest outage that the property allows, if it has such a limit.
@@ -72,8 +85,13 @@ impl RunRequirements {
         limits.chain(self.expect.outage_max).max()
     }
 
-    /// Whether the property can be decided as soon as Kafka owes no further recovery.
-    pub fn allows_early_end(&self) -> bool {
+    /// Whether the property can be decided as soon as Kafka owes no further recovery from the
+    /// faults that end at `quiet_from`.
+    pub fn allows_early_end(&self, quiet_from: Duration) -> bool {
+        // A program may make its checks at any time within the scenario's own duration.
+        if self.has_programs && quiet_from < self.duration {
+            return false;
+        }
         let Expectations { eventually, always, never, finally, recovery, outages, .. } =
             &self.expect;
         eventually.is_empty()
@@ -120,7 +138,7 @@ impl RunRequirements {
 
         let mut duration =
             scenario.duration.value.max(quiet_from + time_limit + super::RESTART_INTERVAL);
-        if !self.allows_early_end() {
+        if !self.allows_early_end(quiet_from) {
             duration = duration.max(self.duration);
         }
 

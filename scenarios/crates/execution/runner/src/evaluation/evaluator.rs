@@ -126,7 +126,7 @@ impl Evaluator {
     ) {
         let has_recovered =
             self.recovery.ends_run() || self.expectations.ends_run && !schedule.has_pending_steps();
-        if !has_recovered {
+        if !has_recovered || self.programs.need_more_time(view.deployment) {
             return;
         }
         // The invariant exempts outages that an expectation still has to measure.

@@ -63,6 +63,17 @@ impl ProgramResults {
         }
     }
 
+    /// Whether a running program has yet to exit or print as expected.
+    pub fn need_more_time(&self, deployment: &Deployment) -> bool {
+        deployment.java_programs.iter().any(|(node, program)| {
+            let output = self.0.get(node).map_or("", |result| &result.output);
+            let lacks_output =
+                program.expect_output.iter().any(|text| !output.contains(text.as_str()));
+            deployment.world.machine(*node).is_some()
+                && (program.expect_exit.is_some() || lacks_output)
+        })
+    }
+
     pub fn finish(
         &mut self,
         deployment: &Deployment,

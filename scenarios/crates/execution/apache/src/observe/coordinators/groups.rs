@@ -172,7 +172,8 @@ impl GroupCoordinator {
         } else if let Some(group) = line.between(" in group ", " has failed, removing it") {
             emit(group, MemberExpired(line.between("Member ", " in group ")?.into()), observed);
         } else if has(" fenced from the group because the member session expired") {
-            let member = line.between("Member ", " fenced ")?;
+            let member = line.between("Member ", " fenced ");
+            let member = member.or_else(|| line.between("Streams member ", " fenced "))?;
             emit(line.between("[GroupId ", "] ")?, MemberExpired(member.into()), observed);
         } else if let Some(group) = line.between(" Group ", " transitioned to Dead ") {
             // The Scala coordinator forgets the group even if it cannot write the tombstones.

@@ -6,6 +6,7 @@ use history::JvmSymptom;
 use kafka_client::{ClientConfig, ClientKind};
 use kafka_wire::error::{CORRUPT_MESSAGE, NONE, NOT_LEADER_OR_FOLLOWER};
 use kafka_wire::fetch::{FetchRequest, FetchResponse};
+use kafka_wire::id::BrokerId;
 use kafka_wire::messages::HeartbeatResponse;
 use kafka_wire::messages::write_txn_markers_response::*;
 use kafka_wire::release::KafkaRelease;
@@ -163,7 +164,8 @@ fn consumer(backoff_ms: u64) -> Role {
 
 fn fetch(error_code: i16) -> (Request, Response) {
     let response = FetchResponse { error_code, ..FetchResponse::default() };
-    (Request::Fetch(FetchRequest::default()), Response::Fetch(response))
+    let request = FetchRequest { replica_id: BrokerId(1), ..FetchRequest::default() };
+    (Request::Fetch(request), Response::Fetch(response))
 }
 
 fn heartbeat(error_code: i16) -> (Request, Response) {
@@ -215,6 +217,8 @@ fn an_allowed_loop_does_not_hide_a_similar_bug() {
     assert_eq!(repeat(&consumer(100), "c", fetch(code), 0), Allowed);
     assert_eq!(repeat(&consumer(100), "c", heartbeat(code), 0), Violation);
     assert_eq!(repeat(&consumer(0), "c", heartbeat(code), 0), Allowed);
+    let consumer_fetch = (Request::Fetch(FetchRequest::default()), fetch(code).1);
+    assert_eq!(repeat(&server(""), "plug-in", consumer_fetch, 0), Allowed);
 
     assert_eq!(repeat(&server(""), "raft-client-1", fetch(code), 0), Allowed);
     assert_eq!(repeat(&server(""), "raft-client-1", fetch(CORRUPT_MESSAGE), 0), Violation);

@@ -76,6 +76,12 @@ impl Observer for ProgramObserver {
         let Some(api) = message.api() else { return };
         let Some(connections) = self.connections.get_mut(observed.node) else { return };
         if message.is_server {
+            // A broker writes to a dead-letter topic without asking for its id.
+            if api == Api::CreateTopics
+                && let Some(response) = message.response()
+            {
+                self.decoder.names.learn(response);
+            }
             return;
         }
 

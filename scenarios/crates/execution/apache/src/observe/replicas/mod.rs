@@ -16,6 +16,7 @@ mod files;
 mod lifecycle;
 mod loader;
 mod log;
+mod missing_offsets;
 mod partition;
 mod replica_manager;
 #[cfg(test)]
@@ -23,13 +24,16 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use broker::event::BrokerEvent;
+use history::NodeEvent;
 use process::Activity;
 
 use super::log_line::LogLine;
-use super::observer::{Observed, Observer, Role};
+use super::observer::{Observed, Observer, Role, log_dirs};
 use super::wire::KafkaMessage;
 use batches::BatchSplitter;
 use lifecycle::Lifecycle;
+use missing_offsets::MissingOffsets;
 use replica_manager::ReplicaManager;
 
 /// Not listed, because their inputs are inferred or incomplete: `leader-epoch-cache`,
@@ -77,6 +81,7 @@ pub struct ReplicaObserver {
     /// The current process of each Kafka node.
     processes: BTreeMap<String, (Lifecycle, ReplicaManager)>,
     splitter: BatchSplitter,
+    missing_offsets: MissingOffsets,
 }
 
 impl Observer for ReplicaObserver {
@@ -94,6 +99,7 @@ impl Observer for ReplicaObserver {
         let Some((lifecycle, replicas)) = self.processes.get_mut(cx.node) else { return };
         lifecycle.on_activity(activity, config, cx);
         replicas.on_activity(activity, &mut self.splitter, cx);
+        self.missing_offsets.on_activity(activity);
     }
 
     fn on_log_line(&mut self, line: &LogLine<'_>, cx: &mut Observed<'_>) {
@@ -102,10 +108,19 @@ impl Observer for ReplicaObserver {
         // Classes move between packages when they are rewritten in Java.
         let class = line.logger.rsplit('.').next().unwrap_or_default();
         let (_, text) = super::text::split_context(line.message);
+        let earlier_events = cx.events.len();
         if lifecycle.on_log_message(class, text, config, cx).is_none()
             || replicas.on_log_line(class, line, cx).is_none()
         {
             cx.gaps.push(format!("unexpected log message: {}", line.message));
+        }
+
+        let loaded = cx.events[earlier_events..].iter().find_map(|event| match event {
+            NodeEvent::Broker(BrokerEvent::LogsLoaded { replicas, .. }) => Some(replicas.to_vec()),
+            _ => None,
+        });
+        for log in loaded.unwrap_or_default() {
+            self.missing_offsets.check(&log, &log_dirs(config), cx);
         }
     }
 
