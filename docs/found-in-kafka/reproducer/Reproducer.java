@@ -1,10 +1,13 @@
 import java.io.OutputStream;
 import java.io.PrintStream;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import kafka.server.KafkaConfig;
 import kafka.server.KafkaRaftServer;
@@ -20,7 +23,8 @@ import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.common.utils.Utils;
 
 /**
- * Reproduces a finding on a Kafka 4 cluster inside this JVM, on loopback ports 29400 to 29405.
+ * Reproduces a finding on a Kafka 4 cluster on loopback ports 29400 to 29405. The nodes run inside
+ * this JVM, unless the finding needs to pause one.
  * The last line of the output says whether the bug occurred.
  */
 public class Reproducer {
@@ -31,6 +35,7 @@ public class Reproducer {
     static final TopicPartition ORDERS = new TopicPartition("orders", 0);
     static final Map<String, Object> CLIENT = Map.of("bootstrap.servers", address(BOOTSTRAP));
     static final Map<Integer, KafkaRaftServer> SERVERS = new HashMap<>();
+    static final Map<Integer, Process> PROCESSES = new HashMap<>();
     static Path directory;
     static Admin admin;
 
@@ -115,6 +120,86 @@ public class Reproducer {
         return !await("there are three replicas", partition -> partition.replicas().size() == 3);
     }
 
+    /** Removes a paused voter, which then responds to the leader's BeginQuorumEpoch request. */
+    static boolean removedVoterCrashesLeader() throws Exception {
+        createDynamicQuorum();
+        QuorumInfo quorum = admin.describeMetadataQuorum().quorumInfo().get();
+        var follower = quorum.voters().stream()
+            .filter(voter -> voter.replicaId() != quorum.leaderId())
+            .findFirst().orElseThrow();
+        signal("STOP", follower.replicaId());
+        // The leader sends the request 1 to 2 s after the last fetch, and waits 2 s for a response.
+        Thread.sleep(2_100);
+        admin.removeRaftVoter(follower.replicaId(), follower.replicaDirectoryId()).all().get();
+        System.out.println("removeRaftVoter() succeeded");
+        signal("CONT", follower.replicaId());
+        if (!PROCESSES.get(quorum.leaderId()).waitFor(10, TimeUnit.SECONDS)) {
+            return false;
+        }
+        String log = Files.readString(directory.resolve(quorum.leaderId() + ".log"));
+        System.out.println("the leader, node " + quorum.leaderId() + ", has exited:");
+        log.lines().dropWhile(line -> !line.contains("fatal fault")).limit(5)
+            .forEach(System.out::println);
+        return log.contains("Unexpected acknowledgement from non-voter");
+    }
+
+    /** Edits a follower's files as if it had lost power between a segment roll and the flush. */
+    static boolean recoveryKeepsGap() throws Exception {
+        createCluster(List.of(2, 1, 3), Map.of("min.insync.replicas", "2", "segment.ms", "60000"));
+        Path log = directory.resolve("1/orders-0");
+        Path rolledSegment = log.resolve("%020d.log".formatted(0));
+        long now = System.currentTimeMillis();
+        send(now - 120_000, "a", "b");
+        long bytesOnDisk = Files.size(rolledSegment);
+        send(now - 120_000, "c", "d");
+        // The later timestamp rolls the segment at offset 4.
+        send(now, "last");
+        stop(1);
+
+        System.out.println("discard what node 1 wrote after b, but keep the empty new segment");
+        truncate(rolledSegment, bytesOnDisk);
+        truncate(log.resolve("%020d.log".formatted(4)), 0);
+        Files.delete(directory.resolve("1/.kafka_cleanshutdown"));
+        for (String name : List.of("recovery-point", "replication")) {
+            Path checkpoint = directory.resolve("1/" + name + "-offset-checkpoint");
+            Files.writeString(checkpoint, "0\n1\norders 0 0\n");
+        }
+
+        start(1);
+        require("all replicas are in sync", partition -> partition.isr().size() == 3);
+        System.out.println("broker 2 serves " + readCommittedUntil("last"));
+        stop(2);
+        require("broker 1 leads", partition -> isLeader(1, partition));
+        List<String> received = readCommittedUntil("last");
+        System.out.println("broker 1 serves " + received);
+        return !received.contains("d");
+    }
+
+    /** Recreates a topic between a consumer's last poll and its automatic commit on closing. */
+    static boolean oldEpochBlocksConsumer(String groupProtocol) throws Exception {
+        createCluster(List.of(1, 2));
+        // Raise the leader epoch above that of a new partition.
+        reassign(2, 3);
+        require("broker 2 leads", partition -> isLeader(2, partition));
+        send(System.currentTimeMillis(), "old");
+        try (var first = subscribe(groupProtocol)) {
+            if (!pollUntil(first, "old").contains("old")) {
+                throw new IllegalStateException("the first consumer timed out");
+            }
+            System.out.println("delete the topic, and create it again");
+            admin.deleteTopics(List.of(ORDERS.topic())).all().get();
+            createTopic(List.of(1, 2), Map.of());
+        }
+        var offsets = admin.listConsumerGroupOffsets("billing").partitionsToOffsetAndMetadata();
+        System.out.println("the first consumer has closed, and committed " + offsets.get());
+        send(System.currentTimeMillis(), "a", "b", "last");
+        try (var second = subscribe(groupProtocol)) {
+            List<String> received = pollUntil(second, "last");
+            System.out.println("the next consumer of " + second.assignment() + " gets " + received);
+            return received.isEmpty();
+        }
+    }
+
     public static void main(String[] arguments) throws Exception {
         directory = Files.createTempDirectory("kafka-reproducer");
         int exitCode = 1;
@@ -124,6 +209,10 @@ public class Reproducer {
                 case "eligible-without-log" -> eligibleWithoutLog();
                 case "removed-replica-blocks-election" -> removedReplicaBlocksElection();
                 case "reassignment-keeps-old-list" -> reassignmentKeepsOldList();
+                case "removed-voter-crashes-leader" -> removedVoterCrashesLeader();
+                case "recovery-keeps-gap" -> recoveryKeepsGap();
+                case "old-epoch-blocks-consumer" -> oldEpochBlocksConsumer("classic");
+                case "old-epoch-blocks-consumer--control" -> oldEpochBlocksConsumer("consumer");
                 default -> throw new IllegalArgumentException("unknown finding " + arguments[0]);
             };
             System.out.println(isReproduced ? "REPRODUCED" : "not reproduced");
@@ -134,18 +223,71 @@ public class Reproducer {
         for (int id = BOOTSTRAP; id >= CONTROLLER; id--) {
             Optional.ofNullable(SERVERS.get(id)).ifPresent(KafkaRaftServer::shutdown);
         }
+        for (Process process : PROCESSES.values()) {
+            process.destroyForcibly().waitFor();
+        }
         Utils.delete(directory.toFile());
         System.exit(exitCode);
     }
 
     static void createCluster(List<Integer> replicas) throws Exception {
+        createCluster(replicas, Map.of("min.insync.replicas", "2"));
+    }
+
+    static void createCluster(List<Integer> replicas, Map<String, String> topicConfig)
+            throws Exception {
         for (int id = CONTROLLER; id <= BOOTSTRAP; id++) {
             start(id);
         }
         admin = Admin.create(CLIENT);
+        createTopic(replicas, topicConfig);
+    }
+
+    static void createTopic(List<Integer> replicas, Map<String, String> config) throws Exception {
         var topic = new NewTopic(ORDERS.topic(), Map.of(0, replicas));
-        admin.createTopics(List.of(topic.configs(Map.of("min.insync.replicas", "2")))).all().get();
+        admin.createTopics(List.of(topic.configs(config))).all().get();
         require("the topic exists", partition -> ids(partition.isr()).equals(replicas));
+    }
+
+    /** Starts three controllers as child processes, and waits until all of them fetch. */
+    static void createDynamicQuorum() throws Exception {
+        var addresses = new StringJoiner(",");
+        var voters = new StringJoiner(",");
+        for (int id = 0; id < 3; id++) {
+            addresses.add(address(id));
+            voters.add(id + "@" + address(id) + ":" + Uuid.randomUuid());
+        }
+        for (int id = 0; id < 3; id++) {
+            System.out.println("start node " + id);
+            var settings = new Properties();
+            settings.putAll(Map.of(
+                "node.id", "" + id,
+                "process.roles", "controller",
+                "listeners", "CONTROLLER://" + address(id),
+                "controller.listener.names", "CONTROLLER",
+                "controller.quorum.bootstrap.servers", addresses.toString(),
+                "log.dirs", directory.resolve("" + id).toString()));
+            Path file = directory.resolve(id + ".properties");
+            format(file, settings, "--initial-controllers", voters.toString());
+            String classPath = System.getProperty("java.class.path");
+            var java = new ProcessBuilder("java", "-cp", classPath, "kafka.Kafka", file.toString());
+            PROCESSES.put(id, java.redirectError(directory.resolve(id + ".log").toFile()).start());
+        }
+        admin = Admin.create(Map.of("bootstrap.controllers", addresses.toString()));
+        for (int attempt = 0; attempt < 30; attempt++) {
+            var states = admin.describeMetadataQuorum().quorumInfo().get().voters();
+            Thread.sleep(2_000);
+            if (states.stream().allMatch(voter -> voter.logEndOffset() > 0)) {
+                return;
+            }
+        }
+        throw new IllegalStateException("timed out waiting until all voters fetch");
+    }
+
+    static void signal(String name, int id) throws Exception {
+        System.out.println("send SIG" + name + " to node " + id);
+        String command = "kill -" + name + " " + PROCESSES.get(id).pid();
+        new ProcessBuilder("sh", "-c", command).inheritIO().start().waitFor();
     }
 
     static String address(int id) {
@@ -162,19 +304,35 @@ public class Reproducer {
             "controller.listener.names", "CONTROLLER",
             "controller.quorum.voters", CONTROLLER + "@" + address(CONTROLLER),
             "log.cleaner.dedupe.buffer.size", "2000000",
+            "auto.create.topics.enable", "false",
+            "offsets.topic.num.partitions", "1",
             "transaction.state.log.num.partitions", "1",
             "log.dirs", directory.resolve("" + id).toString()));
         Path file = directory.resolve(id + ".properties");
         if (!Files.exists(file)) {
-            try (var output = Files.newOutputStream(file)) {
-                settings.store(output, null);
-            }
-            String[] format = {"format", "--cluster-id", CLUSTER_ID, "--config", file.toString()};
-            StorageTool.execute(format, new PrintStream(OutputStream.nullOutputStream()));
+            format(file, settings);
         }
         var server = new KafkaRaftServer(KafkaConfig.fromProps(settings), Time.SYSTEM);
         server.startup();
         SERVERS.put(id, server);
+    }
+
+    /** Writes a node's configuration file, and formats its log directory. */
+    static void format(Path file, Properties settings, String... options) throws Exception {
+        try (var output = Files.newOutputStream(file)) {
+            settings.store(output, null);
+        }
+        var command = new ArrayList<>(
+            List.of("format", "--cluster-id", CLUSTER_ID, "--config", file.toString()));
+        command.addAll(List.of(options));
+        var discarded = new PrintStream(OutputStream.nullOutputStream());
+        StorageTool.execute(command.toArray(String[]::new), discarded);
+    }
+
+    static void truncate(Path file, long bytes) throws Exception {
+        try (var channel = FileChannel.open(file, StandardOpenOption.WRITE)) {
+            channel.truncate(bytes);
+        }
     }
 
     static void stop(int id) {
@@ -201,21 +359,48 @@ public class Reproducer {
         producer.send(new ProducerRecord<>(ORDERS.topic(), value)).get();
     }
 
+    /** Sends each value in its own batch, with acks=all. */
+    static void send(long timestampMs, String... values) throws Exception {
+        var text = new StringSerializer();
+        try (var producer = new KafkaProducer<>(CLIENT, text, text)) {
+            for (String value : values) {
+                producer.send(new ProducerRecord<>(ORDERS.topic(), 0, timestampMs, null, value))
+                    .get();
+            }
+        }
+        System.out.println("acknowledged: " + List.of(values));
+    }
+
+    static KafkaConsumer<String, String> subscribe(String groupProtocol) {
+        var settings = client("group.protocol", groupProtocol);
+        settings.putAll(Map.of("group.id", "billing", "auto.offset.reset", "earliest"));
+        var text = new StringDeserializer();
+        var consumer = new KafkaConsumer<>(settings, text, text);
+        consumer.subscribe(List.of(ORDERS.topic()));
+        return consumer;
+    }
+
     static List<String> readCommittedUntil(String lastValue) {
         var settings = client("isolation.level", "read_committed");
         var text = new StringDeserializer();
-        var values = new ArrayList<String>();
         try (var consumer = new KafkaConsumer<>(settings, text, text)) {
             consumer.assign(List.of(ORDERS));
             consumer.seek(ORDERS, 0);
-            for (int attempt = 0; attempt < 30; attempt++) {
-                consumer.poll(Duration.ofSeconds(1)).forEach(record -> values.add(record.value()));
-                if (values.contains(lastValue)) {
-                    return values;
-                }
+            List<String> values = pollUntil(consumer, lastValue);
+            if (!values.contains(lastValue)) {
+                throw new IllegalStateException("the consumer timed out after receiving " + values);
             }
+            return values;
         }
-        throw new IllegalStateException("the consumer timed out after receiving " + values);
+    }
+
+    /** Polls up to 30 s for a value, and returns all values received. */
+    static List<String> pollUntil(KafkaConsumer<String, String> consumer, String lastValue) {
+        var values = new ArrayList<String>();
+        for (int attempt = 0; attempt < 30 && !values.contains(lastValue); attempt++) {
+            consumer.poll(Duration.ofSeconds(1)).forEach(record -> values.add(record.value()));
+        }
+        return values;
     }
 
     /** Waits up to 15 s for a condition, and prints the partition's state. */
