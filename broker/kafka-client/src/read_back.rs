@@ -91,6 +91,8 @@ pub struct ReadBack {
     leaders: SortedMap<TopicPartition, (i32, BrokerId)>,
     /// The logs that have not been read to the end yet.
     unfinished: SortedMap<TopicPartition, FetchedLog>,
+    /// The partitions for which a fetch returned no records before the end of the readable log.
+    stalled: SortedSet<TopicPartition>,
 }
 
 impl ReadBack {
@@ -118,6 +120,7 @@ impl ReadBack {
             contents: ClusterContents::default(),
             leaders: SortedMap::new(),
             unfinished: SortedMap::new(),
+            stalled: SortedSet::new(),
         }
     }
 
@@ -401,6 +404,10 @@ impl ReadBack {
         }
         let offset = log.end;
         let has_advanced = offset > requested;
+        let end = if read_committed { data.last_stable_offset } else { data.high_watermark };
+        if !has_advanced && offset < end {
+            self.stalled.insert(partition.clone());
+        }
         if offset >= data.high_watermark || !has_advanced && !read_committed {
             log.end = offset.max(data.high_watermark);
             self.contents.logs.insert(partition, log);
@@ -412,6 +419,16 @@ impl ReadBack {
 
     fn finish(&mut self, cx: &mut Cx<'_>) {
         let mut contents = std::mem::take(&mut self.contents);
+        // A slow or throttled remote read returns no records and no error (`DelayedRemoteFetch`).
+        // An empty response therefore shows a gap only if the log is known to be local.
+        for partition in &self.stalled {
+            let may_be_tiered = contents.configs.get(&partition.topic).is_none_or(|configs| {
+                configs.get("remote.storage.enable").is_some_and(|value| value == "true")
+            });
+            if may_be_tiered {
+                contents.logs.remove(partition);
+            }
+        }
         contents.wall_ms = cx.wall_time().as_millis();
         let exit_code = i32::from(!contents.unread_partitions().is_empty() || contents.is_empty());
         let output = format!("{contents}\n").into();

@@ -12,6 +12,7 @@ import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
@@ -44,6 +45,7 @@ public class ShareWorker {
         var random = new Random();
         while (true) {
             List<String> positions = new ArrayList<>();
+            boolean renews = false;
             for (var order : consumer.poll(Duration.ofSeconds(1))) {
                 var type = switch (random.nextInt(12)) {
                     case 0 -> AcknowledgeType.RELEASE;
@@ -54,16 +56,26 @@ public class ShareWorker {
                 if (type == AcknowledgeType.ACCEPT || type == AcknowledgeType.REJECT) {
                     positions.add(order.partition() + "@" + order.offset());
                 }
+                renews |= type == AcknowledgeType.RENEW;
                 // Only the next commit or poll sends this.
                 consumer.acknowledge(order, type);
             }
             if (!positions.isEmpty()) {
                 producer.send(new ProducerRecord<>("shipped", String.join(" ", positions))).get();
             }
-            switch (random.nextInt(3)) {
-                case 0 -> consumer.commitSync(Duration.ofSeconds(3));
-                case 1 -> consumer.commitAsync();
-                default -> {}
+            try {
+                switch (random.nextInt(3)) {
+                    // A renewal would trigger `renewal-stalls-share-consumer`.
+                    case 0 -> {
+                        if (!renews) {
+                            consumer.commitSync(Duration.ofSeconds(3));
+                        }
+                    }
+                    case 1 -> consumer.commitAsync();
+                    default -> {}
+                }
+            } catch (TimeoutException e) {
+                System.out.println("the commit timed out");
             }
         }
     }

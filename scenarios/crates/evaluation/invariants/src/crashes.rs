@@ -1,6 +1,7 @@
 //! Servers do not crash unexpectedly.
 
 use locales::message;
+use report::failure_id::FailureReason;
 
 use crate::anomaly::Anomaly;
 use crate::detection::{Detection, Subject};
@@ -54,7 +55,13 @@ impl Invariant for ServerCrashes {
             if COPY_ABORTED.contains(&crash.reason.as_str()) {
                 detection = detection.with(Anomaly::CopyAborted);
             }
-            cx.report(detection);
+            // Otherwise a baseline that accepts one crash would accept all others.
+            if cx.report(detection)
+                && let Some(class) = exception_class(&crash.reason)
+                && let Some(failure) = cx.failures.last_mut()
+            {
+                failure.reason = FailureReason::named(class);
+            }
         }
         self.checked = state.crashes.len();
     }
@@ -62,5 +69,23 @@ impl Invariant for ServerCrashes {
     fn finish(&mut self, cx: &mut InvariantContext<'_>) {
         cx.mark_evaluated();
         self.on_tick(cx);
+    }
+}
+
+/// The simple name of the Java exception with which a process's last error begins.
+fn exception_class(last_error: &str) -> Option<&str> {
+    let (_, class) = last_error.split([':', ' ']).next()?.rsplit_once('.')?;
+    if class.ends_with("Exception") || class.ends_with("Error") { Some(class) } else { None }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_crash_is_identified_by_its_exception_and_not_by_its_details() {
+        assert_eq!(exception_class("java.io.IOException: 7.log"), Some("IOException"));
+        assert_eq!(exception_class("java.lang.StackOverflowError"), Some("StackOverflowError"));
+        assert_eq!(exception_class("7.log is missing"), None);
     }
 }

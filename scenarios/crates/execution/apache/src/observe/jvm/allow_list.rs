@@ -37,6 +37,13 @@ pub fn for_exception(
         {
             Some("a server that shuts down before it has opened its port ignores this error")
         }
+        // KAFKA-16217
+        (JvmSymptom::Exception, "IllegalStateException")
+            if thrown.method() == "TransactionManager.handleCachedTransactionRequestResult"
+                && thrown.frames.iter().any(|frame| frame.contains(".Sender.run(")) =>
+        {
+            Some("a closing producer that cannot abort its transaction forces the close")
+        }
         (
             JvmSymptom::DeadThread,
             "IOException" | "FileNotFoundException" | "SyncFailedException" | "SocketException",

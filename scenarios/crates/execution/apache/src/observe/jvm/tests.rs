@@ -30,6 +30,12 @@ const UNKNOWN_VERSION: &str = "\
 java.lang.IllegalArgumentException: No MetadataVersion with feature level 27
 \tat org.apache.kafka.server.common.MetadataVersion.fromFeatureLevel(MetadataVersion.java:592)";
 
+const ABORT_ON_CLOSE: &str = "\
+[network] ERROR Sender - Error in kafka producer I/O thread while aborting transaction
+java.lang.IllegalStateException: Cannot attempt operation
+\tat org.apache.kafka.TransactionManager.handleCachedTransactionRequestResult(Unknown Source)
+\tat org.apache.kafka.Sender.run(Unknown Source)";
+
 const UNOPENED_PORT: &str = "\
 [main] WARN kafka.network.DataPlaneAcceptor - Cannot invoke
 java.lang.NullPointerException: Cannot invoke
@@ -120,6 +126,8 @@ fn an_allowed_exception_does_not_hide_a_similar_bug() {
         (UNKNOWN_VERSION, "fromFeatureLevel", "featureLevel"),
         (UNOPENED_PORT, "NullPointer", "IllegalState"),
         (UNOPENED_PORT, "Acceptor.close(", "Acceptor.run("),
+        (ABORT_ON_CLOSE, "Sender.run(", "KafkaProducer.abortTransaction("),
+        (ABORT_ON_CLOSE, "handleCachedTransactionRequestResult", "transitionTo"),
         (FAILED_DISK, "io.IO", "lang.NullPointer"),
         (FAILED_DISK, "CriticalThread", "Thread"),
     ] {
