@@ -596,7 +596,7 @@ fn a_command_must_take_effect_whether_a_step_or_a_program_sent_it() {
         (reassignment, ChangedResource::Partition(partition())),
         (Command::DeleteGroup { group: "g".into() }, ChangedResource::Group("g".into())),
     ] {
-        let [mut step, mut program] = [(); 2].map(|()| {
+        let [mut step, rejected, accepted] = [(); 3].map(|()| {
             let mut fixture = Fixture::new(&[("retention.ms", "1")]);
             fixture.commit(0);
             fixture.store_offset(0);
@@ -607,8 +607,9 @@ fn a_command_must_take_effect_whether_a_step_or_a_program_sent_it() {
         assert_ne!(expected, "", "{command:?}");
 
         let other = ChangedResource::Topic("other".into());
-        for (request, changed, findings) in
-            [(RequestId(1), other, ""), (RequestId(2), resource, &expected)]
+        let request = RequestId(1);
+        for (mut program, changed, findings) in
+            [(rejected, other, ""), (accepted, resource, &expected)]
         {
             program.observe_program(&ProgramEvent::CommandSent(request, command.clone().into()));
             program.observe_program(&ProgramEvent::Answered(request, vec![changed]));

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kafka_wire::error::ErrorCode;
+use kafka_wire::id::BrokerId;
 use kafka_wire::{Api, Request};
 use machine::{Conn, Duration, Instant};
 use twox_hash::XxHash3_64;
@@ -88,13 +89,15 @@ impl RetryTracker {
         if errors.is_empty() {
             return None;
         }
+        let is_consumer_fetch = match message.request() {
+            Some(Request::Fetch(fetch)) => fetch.replica_id == BrokerId::NONE,
+            _ => false,
+        };
         let sender = match role {
             Role::Client(_) | Role::Java(_) => Sender::Client,
             _ if request.starts_with(b"raft-client") => Sender::Raft,
             // A plug-in may run a consumer in the broker.
-            _ if matches!(message.request(), Some(Request::Fetch(fetch)) if !fetch.replica_id.is_some()) => {
-                Sender::Client
-            }
+            _ if is_consumer_fetch => Sender::Client,
             _ => Sender::Server,
         };
         Some(RetryLoop { sender, api, errors, duration: now.duration_since(since) })
