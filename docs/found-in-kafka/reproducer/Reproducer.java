@@ -13,10 +13,11 @@ import kafka.server.KafkaConfig;
 import kafka.server.KafkaRaftServer;
 import kafka.tools.StorageTool;
 import org.apache.kafka.clients.admin.*;
-import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.*;
+import org.apache.kafka.common.errors.UnsupportedVersionException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.apache.kafka.common.utils.Time;
@@ -32,6 +33,7 @@ public class Reproducer {
     /** A broker that has no replica of orders and is never stopped. */
     static final int BOOTSTRAP = 5;
     static final String CLUSTER_ID = Uuid.randomUuid().toString();
+    static final String DYNAMIC_QUORUM = String.join(",", address(0), address(1), address(2));
     static final TopicPartition ORDERS = new TopicPartition("orders", 0);
     static final Map<String, Object> CLIENT = Map.of("bootstrap.servers", address(BOOTSTRAP));
     static final Map<Integer, KafkaRaftServer> SERVERS = new HashMap<>();
@@ -143,6 +145,33 @@ public class Reproducer {
         return log.contains("Unexpected acknowledgement from non-voter");
     }
 
+    /** Delays the commit of the leader's removal until the request times out, and adds a broker. */
+    static boolean removedLeaderStays() throws Exception {
+        createDynamicQuorum();
+        QuorumInfo quorum = admin.describeMetadataQuorum().quorumInfo().get();
+        var leader = quorum.voters().stream()
+            .filter(voter -> voter.replicaId() == quorum.leaderId())
+            .findFirst().orElseThrow();
+        int follower = (leader.replicaId() + 1) % 3;
+        signal("STOP", follower);
+        try {
+            admin.removeRaftVoter(leader.replicaId(), leader.replicaDirectoryId()).all().get();
+        } catch (ExecutionException e) {
+            System.out.println("removeRaftVoter() failed: " + e.getCause());
+        }
+        // The request times out after 2 s, and a leader without a majority resigns after 3 s.
+        signal("CONT", follower);
+        if (brokerStarts(3)) {
+            return false;
+        }
+        QuorumInfo later = admin.describeMetadataQuorum().quorumInfo().get();
+        var voters = later.voters().stream().map(voter -> voter.replicaId()).toList();
+        System.out.println("node " + later.leaderId() + " leads the voters " + voters);
+        // Show that the removed leader was the only obstacle.
+        signal("TERM", leader.replicaId());
+        return !voters.contains(later.leaderId()) && brokerStarts(4);
+    }
+
     /** Edits a follower's files as if it had lost power between a segment roll and the flush. */
     static boolean recoveryKeepsGap() throws Exception {
         createCluster(List.of(2, 1, 3), Map.of("min.insync.replicas", "2", "segment.ms", "60000"));
@@ -200,6 +229,41 @@ public class Reproducer {
         }
     }
 
+    /** Renews records on one broker and accepts records on another, in one commit. */
+    static boolean renewalStallsShareConsumer(boolean commitsSync) throws Exception {
+        createCluster(List.of(1), Map.of());
+        var secondPartition = NewPartitions.increaseTo(2, List.of(List.of(2)));
+        admin.createPartitions(Map.of(ORDERS.topic(), secondPartition)).all().get();
+        var settings = client("share.acknowledgement.mode", "explicit");
+        settings.put("group.id", "shipping");
+        var serializer = new StringSerializer();
+        var deserializer = new StringDeserializer();
+        try (var producer = new KafkaProducer<>(CLIENT, serializer, serializer);
+                var consumer = new KafkaShareConsumer<>(settings, deserializer, deserializer)) {
+            consumer.subscribe(List.of(ORDERS.topic()));
+            for (var record : pollBothPartitions(producer, consumer)) {
+                // Only an acceptance writes to the share coordinator, so it is answered last.
+                // The lookup by name lets this file compile with releases that lack RENEW.
+                String type = record.partition() == 0 ? "RENEW" : "ACCEPT";
+                consumer.acknowledge(record, AcknowledgeType.valueOf(type));
+            }
+            if (commitsSync) {
+                System.out.println("errors of commitSync(): " + consumer.commitSync().values());
+            } else {
+                consumer.commitAsync();
+            }
+            sendToBothPartitions(producer);
+            // Outlast the acquisition lock of 30 s.
+            for (int second = 0; second < 40; second++) {
+                if (!consumer.poll(Duration.ofSeconds(1)).isEmpty()) {
+                    return false;
+                }
+            }
+            System.out.println("poll() has returned no records for 40 s");
+            return true;
+        }
+    }
+
     public static void main(String[] arguments) throws Exception {
         directory = Files.createTempDirectory("kafka-reproducer");
         int exitCode = 1;
@@ -210,9 +274,12 @@ public class Reproducer {
                 case "removed-replica-blocks-election" -> removedReplicaBlocksElection();
                 case "reassignment-keeps-old-list" -> reassignmentKeepsOldList();
                 case "removed-voter-crashes-leader" -> removedVoterCrashesLeader();
+                case "removed-leader-stays" -> removedLeaderStays();
                 case "recovery-keeps-gap" -> recoveryKeepsGap();
                 case "old-epoch-blocks-consumer" -> oldEpochBlocksConsumer("classic");
                 case "old-epoch-blocks-consumer--control" -> oldEpochBlocksConsumer("consumer");
+                case "renewal-stalls-share-consumer" -> renewalStallsShareConsumer(true);
+                case "renewal-stalls-share-consumer--control" -> renewalStallsShareConsumer(false);
                 default -> throw new IllegalArgumentException("unknown finding " + arguments[0]);
             };
             System.out.println(isReproduced ? "REPRODUCED" : "not reproduced");
@@ -251,37 +318,69 @@ public class Reproducer {
 
     /** Starts three controllers as child processes, and waits until all of them fetch. */
     static void createDynamicQuorum() throws Exception {
-        var addresses = new StringJoiner(",");
         var voters = new StringJoiner(",");
         for (int id = 0; id < 3; id++) {
-            addresses.add(address(id));
             voters.add(id + "@" + address(id) + ":" + Uuid.randomUuid());
         }
         for (int id = 0; id < 3; id++) {
-            System.out.println("start node " + id);
-            var settings = new Properties();
-            settings.putAll(Map.of(
-                "node.id", "" + id,
-                "process.roles", "controller",
-                "listeners", "CONTROLLER://" + address(id),
-                "controller.listener.names", "CONTROLLER",
-                "controller.quorum.bootstrap.servers", addresses.toString(),
-                "log.dirs", directory.resolve("" + id).toString()));
-            Path file = directory.resolve(id + ".properties");
-            format(file, settings, "--initial-controllers", voters.toString());
-            String classPath = System.getProperty("java.class.path");
-            var java = new ProcessBuilder("java", "-cp", classPath, "kafka.Kafka", file.toString());
-            PROCESSES.put(id, java.redirectError(directory.resolve(id + ".log").toFile()).start());
+            startProcess(id, "controller", "--initial-controllers", voters.toString());
         }
-        admin = Admin.create(Map.of("bootstrap.controllers", addresses.toString()));
         for (int attempt = 0; attempt < 30; attempt++) {
-            var states = admin.describeMetadataQuorum().quorumInfo().get().voters();
+            admin = Admin.create(Map.of("bootstrap.controllers", DYNAMIC_QUORUM));
+            List<QuorumInfo.ReplicaState> states = List.of();
+            try {
+                states = admin.describeMetadataQuorum().quorumInfo().get().voters();
+            } catch (ExecutionException e) {
+                // A controller rejects clients until it has loaded the metadata version.
+                if (!(e.getCause() instanceof UnsupportedVersionException)) {
+                    throw e;
+                }
+            }
             Thread.sleep(2_000);
-            if (states.stream().allMatch(voter -> voter.logEndOffset() > 0)) {
+            if (states.stream().filter(voter -> voter.logEndOffset() > 0).count() == 3) {
                 return;
             }
+            admin.close();
         }
         throw new IllegalStateException("timed out waiting until all voters fetch");
+    }
+
+    /** Formats and starts a node that uses the dynamic quorum, as a child process. */
+    static void startProcess(int id, String role, String... formatOptions) throws Exception {
+        System.out.println("start node " + id);
+        var settings = new Properties();
+        settings.putAll(Map.of(
+            "node.id", "" + id,
+            "process.roles", role,
+            "listeners", (role.equals("broker") ? "PLAINTEXT://" : "CONTROLLER://") + address(id),
+            "controller.listener.names", "CONTROLLER",
+            "controller.quorum.bootstrap.servers", DYNAMIC_QUORUM,
+            "log.dirs", directory.resolve("" + id).toString()));
+        Path file = directory.resolve(id + ".properties");
+        format(file, settings, formatOptions);
+        String classPath = System.getProperty("java.class.path");
+        var java = new ProcessBuilder("java", "-cp", classPath, "kafka.Kafka", file.toString());
+        PROCESSES.put(id, java.redirectError(directory.resolve(id + ".log").toFile()).start());
+    }
+
+    /** Starts a broker process, and waits until it is ready or gives up registering (60 s). */
+    static boolean brokerStarts(int id) throws Exception {
+        startProcess(id, "broker");
+        for (int second = 0; second < 120; second++) {
+            boolean hasExited = PROCESSES.get(id).waitFor(1, TimeUnit.SECONDS);
+            String log = Files.readString(directory.resolve(id + ".log"));
+            if (log.contains("Kafka Server started")) {
+                System.out.println("broker " + id + " is ready");
+                return true;
+            }
+            if (hasExited) {
+                System.out.println("broker " + id + " has exited:");
+                log.lines().filter(line -> line.contains(" ERROR ")).limit(1)
+                    .forEach(System.out::println);
+                return false;
+            }
+        }
+        throw new IllegalStateException("broker " + id + " has neither started nor exited");
     }
 
     static void signal(String name, int id) throws Exception {
@@ -308,6 +407,7 @@ public class Reproducer {
             "offsets.topic.num.partitions", "1",
             "transaction.state.log.num.partitions", "1",
             "log.dirs", directory.resolve("" + id).toString()));
+        settings.put("share.coordinator.state.topic.num.partitions", "1");
         Path file = directory.resolve(id + ".properties");
         if (!Files.exists(file)) {
             format(file, settings);
@@ -369,6 +469,31 @@ public class Reproducer {
             }
         }
         System.out.println("acknowledged: " + List.of(values));
+    }
+
+    static void sendToBothPartitions(KafkaProducer<String, String> producer) throws Exception {
+        for (int partition = 0; partition < 2; partition++) {
+            producer.send(new ProducerRecord<>(ORDERS.topic(), partition, null, "order")).get();
+        }
+    }
+
+    /** Sends and accepts records until one poll covers both partitions, and returns that poll. */
+    static ConsumerRecords<String, String> pollBothPartitions(
+            KafkaProducer<String, String> producer, KafkaShareConsumer<String, String> consumer)
+            throws Exception {
+        for (int attempt = 0; attempt < 60; attempt++) {
+            sendToBothPartitions(producer);
+            // Let both brokers respond before the next poll.
+            Thread.sleep(1_000);
+            var records = consumer.poll(Duration.ZERO);
+            var partitions = new HashSet<Integer>();
+            records.forEach(record -> partitions.add(record.partition()));
+            if (partitions.size() == 2) {
+                return records;
+            }
+            records.forEach(consumer::acknowledge);
+        }
+        throw new IllegalStateException("no poll returned records of both partitions");
     }
 
     static KafkaConsumer<String, String> subscribe(String groupProtocol) {
