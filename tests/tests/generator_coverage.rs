@@ -152,3 +152,14 @@ fn a_sweep_keeps_the_expectations_and_the_time_of_programs_and_faults_those_it_n
         assert_eq!(generated.steps[0].action.targets.to_string(), "worker");
     }
 }
+
+#[test]
+fn a_sweep_lists_the_results_of_tools_as_not_applicable() {
+    let source = "name = 'x'\nduration = '60s'\ncluster = { controllers = 1, brokers = 1 }\n\
+        timeline.steps = [{ id = 'list', at = '9s', do = 'run-tool', tool = 'kafka-topics' }]";
+    let scenario = scenario::parse(source, "x").expect("the scenario is valid");
+    let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
+    let source = ChaosSource::Scenario(scenario.into(), cluster.into());
+    let scope = source.scope().expect("the table fits the cluster");
+    assert_eq!(scope.not_applicable, ["the result of step `list`"]);
+}

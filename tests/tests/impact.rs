@@ -1,9 +1,9 @@
 //! Single runs and sweeps report impact regardless of the verdict.
 
 use render::sweep::{SweepSummary, SweptRun};
-use report::impact::{NO_COPY_LEFT, PartitionState};
+use report::impact::{ABORTED_AFTER_COMMIT, NO_COPY_LEFT, PartitionState};
 use report::not_simulated::NotSimulated;
-use report::run::{Run, Verdict};
+use report::run::{ExpectationStatus, Run, Verdict};
 use report::style::Style;
 use tests::{problems, run_source};
 
@@ -134,4 +134,31 @@ fn failed_records_are_counted_by_java_producer_exception() {
         assert!(client.exceptions.contains_key(exception), "{:?}", client.exceptions);
         assert_eq!(client.exceptions.values().sum::<u64>(), client.rejected + client.given_up);
     }
+}
+
+#[test]
+fn records_that_are_aborted_after_their_commit_are_lost() {
+    let run_on = |version: &str| {
+        let source = format!(
+            "name = 'test'\nduration = '30s'\n\
+             [cluster]\nkafka-version = '{version}'\ncontrollers = 1\ncombined = true\n\
+             brokers = 2\nbroker-start-time = '0.5s..1s'\n\
+             topics = [{{ name = 't', replicas = [[2]] }}]\n\
+             [cluster.kafka-config]\n'transaction.state.log.num.partitions' = 1\n\
+             'transaction.state.log.replication.factor' = 2\n'transaction.state.log.min.isr' = 1\n\
+             [[clients]]\nid = 'p'\nproduce = {{ topic = 't', every = '500ms', \
+             transactional = true, commit-after = '4s', abort-every = 2 }}\n\
+             [timeline]\nsteps = [{{ at = '8s', do = 'stop', nodes = 'kafka-2', for = '5s' }}]\n\
+             [expect]\nknown-issues = ['marker-skipped']\nno-data-loss = true\n\
+             finally = ['lost(t) = 0']"
+        );
+        run_source(&source, "test", 1)
+    };
+    let statuses = |run: &Run| Vec::from_iter(run.expectations.iter().map(|entry| entry.status));
+
+    let affected = run_on("4.4");
+    assert_eq!(affected.impact.lost[0].cause, ABORTED_AFTER_COMMIT);
+    assert_eq!(statuses(&affected), [ExpectationStatus::Violated; 2]);
+    // Records that the producer aborted on purpose are not lost.
+    assert_eq!(statuses(&run_on("4.2")), [ExpectationStatus::Held; 2]);
 }

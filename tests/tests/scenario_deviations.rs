@@ -316,3 +316,12 @@ fn a_majority_of_one_wiped_and_one_stale_voter_is_not_allowed_to_lose_metadata()
     let run = run_source(&format!("{source}\n{METADATA_MAY_BE_LOST}"), "test.toml", 1);
     assert_verdict(&run, Verdict::Fail, "committed-metadata-lost");
 }
+
+#[test]
+fn a_log_gap_that_kafka_would_keep_makes_the_run_inconclusive() {
+    let source = include_str!("../apache/not-in-model/recovery-keeps-gap.toml");
+    let run = run_source(source, "test.toml", 1);
+    assert_verdict(&run, Verdict::Inconclusive, "gap between segments");
+    let killed = run_source(&source.replace("power-loss", "kill"), "test.toml", 1);
+    assert_eq!(killed.verdict, Verdict::Pass, "{}", problems(&killed));
+}

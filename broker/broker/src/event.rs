@@ -427,6 +427,8 @@ pub enum BrokerEvent {
         partition: TopicPartition,
         base: Offset,
     },
+    /// Recovery found a gap between two segments, and deleted the later ones. Kafka keeps them.
+    TruncatedAtGap(TopicPartition),
     CorruptRecords {
         partition: TopicPartition,
         offset: Offset,
@@ -686,6 +688,7 @@ impl machine::Event for BrokerEvent {
             | Self::TransactionalAppend { .. }
             | Self::RecordsDeleted { .. }
             | Self::SegmentRolled { .. }
+            | Self::TruncatedAtGap(_)
             | Self::CorruptRecords { .. } => Component::Log,
             Self::LogsLoaded { .. }
             | Self::OldBytesRecovered { .. }
@@ -1188,6 +1191,9 @@ impl BrokerEvent {
             }
             Self::SegmentRolled { partition, base } => {
                 verbatim!("rolls a new segment of {partition} at offset {base}")
+            }
+            Self::TruncatedAtGap(partition) => {
+                verbatim!("truncates {partition} at a gap between segments")
             }
             Self::CorruptRecords { partition, offset } => {
                 message!(

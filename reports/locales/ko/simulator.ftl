@@ -208,7 +208,7 @@ early-retention = { $who }: retention.ms={ $retention }인데 { $age } 만에 { 
 elect-preferred = 선호 리더 선출: { $partitions }
 elect-unclean = 언클린 선출: { $partitions }
 elected-outside-isr = ISR({ $isr })에 없던 브로커 { $leader }: { $name }의 리더로 선출됨
-election-pending = 투표자들이 새로 선출해야 함
+election-pending = 연결된 과반수가 아직 리더를 확정하지 않음
 eligible-replica-dropped = 브로커 { $id }: { $name }의 커밋된 레코드가 모두 있는데 리더 자격이 없음
 empty-isr = { $name }의 ISR이 비어 있음
 entry-not-logged = 어느 로그에도 없음

@@ -201,7 +201,8 @@ pub(crate) const INCONCLUSIVE: &str = "Why the run is inconclusive";
 
 const EXEMPTED: &str = "Exempted violations";
 
-pub(crate) const NOT_EXPECTED: &str = "not expected";
+/// Describes an outage that no `outage` entry matches. `max-outage` may still allow it.
+pub(crate) const NOT_LISTED: &str = "not listed";
 
 pub(crate) fn verdict_text(verdict: Verdict, style: &Style) -> String {
     match verdict {
@@ -435,7 +436,7 @@ impl<'r> TextReport<'r> {
                 &format_seconds(outage.from),
                 &length,
                 outage.symptom.words(),
-                outage.expected.as_deref().unwrap_or(NOT_EXPECTED),
+                outage.expected.as_deref().unwrap_or(NOT_LISTED),
             ];
             rows.push(cells.map(escape_control_chars).to_vec());
         }

@@ -140,7 +140,7 @@ fn the_verbose_report_has_every_section() {
     for part in [
         "preceding events\n      20.000s ! down kill zk-3",
         "met      eventually zk.quorum: came true at 20.401s",
-        "not expected",
+        "not listed",
         "0.613 s   zk-1       follows 3 in epoch 1",
         "zk-2     leading",
         "compaction is not simulated",
@@ -254,7 +254,7 @@ fn the_summary_of_many_runs_lists_failures_first() {
       operation     runs     shortest   median     longest     expected
      ──────────────────────────────────────────────────────────────────────────────────────────────
       session(r1)   2 of 3   39.999 s   39.999 s   until end   opens down..down + 2s, never closes
-      write(w1)     1 of 3   4.522 s    4.522 s    4.522 s     not expected
+      write(w1)     1 of 3   4.522 s    4.522 s    4.522 s     not listed
       write(w1)     1 of 3   4.522 s    4.522 s    4.522 s     opens down..down + 2s
 
     Coverage points  with the number of runs that reached each

@@ -49,7 +49,7 @@ pub struct Impact {
     /// Partitions that started with existing data (`size`) and have no complete replica left.
     pub lost_old_data: Vec<String>,
     /// Partitions that may have lost records: all of their replicas are on disks that lost power or
-    /// were corrupted, and none of those brokers has restarted since.
+    /// were corrupted, and no broker has verified its copy since.
     pub may_have_lost: Vec<String>,
     /// Whether ZooKeeper or the KRaft quorum lost committed metadata because of disk loss.
     pub lost_metadata: bool,
@@ -85,7 +85,7 @@ pub struct RecordLoss {
     #[serde(rename = "internal")]
     pub is_internal: bool,
     /// The `allowed-losses` rule that matches the loss (`disk-loss`, `acks=1`), [`NO_COPY_LEFT`],
-    /// or [`UNEXPLAINED_LOSS`].
+    /// [`ABORTED_AFTER_COMMIT`] or [`UNEXPLAINED_LOSS`].
     pub cause: String,
     /// The number of records.
     pub records: u64,
@@ -93,6 +93,8 @@ pub struct RecordLoss {
 
 /// The loss cause for a leaderless partition in which no replica still has the records.
 pub const NO_COPY_LEFT: &str = "no-copy-left";
+/// The loss cause for records that a marker aborted although their producer's commit succeeded.
+pub const ABORTED_AFTER_COMMIT: &str = "aborted-after-commit";
 /// The loss cause for records that the leader acknowledged before they were replicated.
 pub const ACKS_ONE_LOSS: &str = "acks=1";
 /// The loss cause if no loss rule applies.
@@ -200,7 +202,7 @@ impl Impact {
         let partitions = first_names(&self.may_have_lost, 3);
         Some(format!(
             "{partitions} may have lost records: all replicas are on disks that lost power or \
-             were corrupted, and none of those brokers has restarted"
+             were corrupted, and no broker has verified its copy since"
         ))
     }
 

@@ -23,7 +23,7 @@ use super::log_segment::LogSegment;
 use super::old_bytes::OldBytes;
 use super::producer_state_manager::ProducerStateManager;
 use crate::config::TopicConfig;
-use crate::event::{BrokerContext, RecoveredLog};
+use crate::event::{BrokerContext, BrokerEvent, RecoveredLog};
 
 /// How much of a segment is read in one slice.
 const SLICE_BYTES: usize = 1024 * 1024;
@@ -258,6 +258,7 @@ impl LogLoader {
         if self.expected_next_base_offset.is_some_and(|end| end != base) {
             // Unsynced bytes at the end of the previous segment were lost: delete the following
             // segments. Kafka leaves such a gap in its log.
+            cx.emit(BrokerEvent::TruncatedAtGap(self.partition.clone()));
             return delete_segment_files_after(&mut self.base_offsets, index, &self.dir, cx);
         }
         let mut segment = LogSegment::with_jitter(&self.dir, base, &self.config, cx);

@@ -11,7 +11,7 @@ use report::style::{Paint, Style, escape_control_chars, format_seconds, pluraliz
 use report::time::Micros;
 
 use super::{SweepSummary, SweptFailure, SweptRun};
-use crate::text::{NOT_EXPECTED, table, verdict_text};
+use crate::text::{NOT_LISTED, table, verdict_text};
 
 /// The maximum number of failure groups shown. Further groups are only counted.
 const FAILURES_SHOWN_MAX: usize = 20;
@@ -321,7 +321,7 @@ impl ScenarioRuns {
             };
             let runs = format!("{} of {}", lengths.seeds.len(), self.runs());
             let operation = escape_control_chars(operation);
-            let expected = escape_control_chars(expected.as_deref().unwrap_or(NOT_EXPECTED));
+            let expected = escape_control_chars(expected.as_deref().unwrap_or(NOT_LISTED));
             rows.push(vec![operation, runs, shortest, median, longest, expected]);
         }
         rows

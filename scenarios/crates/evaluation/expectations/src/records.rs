@@ -17,7 +17,14 @@ pub struct RecordActivity {
     /// Whether a `java` client, a tool or a plug-in has sent records.
     pub has_program_records: bool,
     pub has_acks_zero_program_records: bool,
+    /// Whether one of them has asked to join a consumer group.
+    pub has_program_members: bool,
+    /// Whether a program or a tool can reach a cluster that is not observed.
+    pub has_unobserved_cluster: bool,
 }
+
+const UNOBSERVED_CLUSTER: &str = "the records of the other Kafka clusters are not observed; use \
+                                  metrics such as `lost(TOPIC)` for the first cluster";
 
 pub fn evaluate(
     plan: &Plan,
@@ -89,6 +96,9 @@ fn evaluate_data_loss(
             let why = "a program, tool or plug-in used acks=0, and such losses are not observed";
             results.add(kind, text, NotEvaluated, why);
         }
+        (None, None) if activity.has_unobserved_cluster => {
+            results.add(kind, text, NotEvaluated, UNOBSERVED_CLUSTER);
+        }
         (None, None) if is_untested => {
             results.add(kind, text, NotEvaluated, "no client produced a record");
         }
@@ -123,9 +133,14 @@ fn evaluate_duplicates(
     } else if activity.has_program_records {
         let why = "a program, tool or plug-in sent records, whose duplicates are not observed";
         results.add(kind, text, NotEvaluated, why);
-    } else if !plan.java_clients.is_empty() {
-        let why = "redeliveries to `java` clients are not observed; count them in a program";
+    } else if !plan.java_clients.is_empty() || activity.has_program_members {
+        let why = "redeliveries to programs and tools are not observed; count them in a program";
         results.add(kind, text, NotEvaluated, why);
+    } else if plan.application.is_some() {
+        let why = "the duplicates of an application are not counted; use its `guarantee`";
+        results.add(kind, text, NotEvaluated, why);
+    } else if activity.has_unobserved_cluster {
+        results.add(kind, text, NotEvaluated, UNOBSERVED_CLUSTER);
     } else if has_records(clients) {
         results.add(kind, text, Held, "no record was duplicated");
     } else {

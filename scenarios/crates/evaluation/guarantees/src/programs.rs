@@ -27,6 +27,8 @@ pub enum ProgramEvent {
         commit: OffsetCommit,
         transaction: Option<ProducerIdAndEpoch>,
     },
+    /// A request to join this consumer group, with either protocol.
+    JoinRequested(String),
     CommandSent(RequestId, Arc<Command>),
     /// A response to offsets or commands, with the resources that it reports as changed.
     Answered(RequestId, Vec<ChangedResource>),
@@ -118,6 +120,7 @@ impl KafkaModel {
             ProgramEvent::Answered(request, changed) => {
                 self.program_answered(now, *request, changed)
             }
+            ProgramEvent::JoinRequested(_) => {}
             ProgramEvent::TopicUsed(topic) => topics.client_uses(topic),
             ProgramEvent::ConfigsReset(topic) => topics.configs_reset(topic),
             ProgramEvent::RecordsDeleted(request, partition, before) => {

@@ -142,8 +142,12 @@ pub struct History {
     pub has_guests: bool,
     /// Whether a JVM program has sent records, whose timestamps it chooses.
     pub has_program_records: bool,
-    /// Whether any of them were sent with acks=0.
-    pub has_acks_zero_program_records: bool,
+    /// The topics to which a JVM program has sent records with acks=0.
+    pub acks_zero_program_topics: SortedSet<String>,
+    /// The consumer groups that a JVM program has asked to join.
+    pub program_groups: SortedSet<String>,
+    /// The first broker of the model that truncated a log at a gap between segments, and when.
+    pub truncated_at_gap: Option<(NodeId, Instant)>,
 }
 
 /// An exit of a ZooKeeper server, controller or broker that no scenario step requested.
@@ -267,6 +271,9 @@ impl History {
                 if let Some(client) = self.clients.get_mut(&node) {
                     client.apply_event(Moment { at: now, step: self.step }, event);
                 }
+            }
+            NodeEvent::Broker(BrokerEvent::TruncatedAtGap(_)) => {
+                self.truncated_at_gap.get_or_insert((node, now));
             }
             NodeEvent::Broker(BrokerEvent::Raft(event)) => self.apply_raft_event(node, event),
             NodeEvent::Broker(BrokerEvent::Controller(event)) => {

@@ -13,8 +13,17 @@ impl History {
         match event {
             ProgramEvent::Sent(record, _) => {
                 self.has_program_records = true;
-                self.has_acks_zero_program_records |= record.acks == 0;
+                if record.acks == 0 {
+                    self.acks_zero_program_topics.insert(record.partition.topic.to_string());
+                }
             }
+            ProgramEvent::Acknowledged { record, offset } => {
+                self.kafka.program_record_acked(record, *offset);
+            }
+            ProgramEvent::TransactionEnded(producer, result) => {
+                self.kafka.transaction_confirmed(*producer, *result);
+            }
+            ProgramEvent::JoinRequested(group) => _ = self.program_groups.insert(group.clone()),
             ProgramEvent::CommandSent(_, command) => self.kafka.command_sent(None, command),
             // What the program reads or skips on behalf of a built-in group is not observed.
             ProgramEvent::OffsetsSent { commit, .. } => {

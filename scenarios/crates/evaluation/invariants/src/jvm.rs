@@ -56,11 +56,11 @@ declare_invariant! {
 
 declare_invariant! {
     /// A follower fetches from the end of its log, so it would join the ISR without the missing
-    /// records. Kafka keeps such a gap if a power loss follows a segment roll closely. Partitions
-    /// that any broker has compacted are not checked.
+    /// records. Kafka keeps such a gap if a power loss follows a segment roll closely. Gaps from
+    /// compaction are allowed.
     LogGaps {
         name: "recovered-log-has-gap",
-        rule: "A restarted broker's logs lack no offsets between their segments.",
+        rule: "Recovery leaves no new gap after a well-formed segment of any log.",
         subscription: Ticks,
     }
 }

@@ -26,6 +26,7 @@ use report::run_data;
 use report::time::Micros;
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
+use scenario::known_issue::KnownIssue;
 use scenario::plan::{Plan, PlannedStep};
 use world::guests::{GuestExecutor, GuestSetup};
 use world::{Fault, NodeId, Output};
@@ -1103,6 +1104,15 @@ impl<'w> Runner<'w> {
         }
         if let Some(reason) = summary::changed_voter_address(&self.deployment) {
             run.inconclusive_reasons.push(reason);
+        }
+
+        if let Some(text) = summary::truncation_at_gap(&self.deployment) {
+            // A run that tolerates all of Kafka's known bugs makes no claim about this one.
+            if self.plan.expectations.known == KnownIssue::ALL {
+                run.warnings.push(text);
+            } else {
+                run.inconclusive_reasons.push(InconclusiveKind::NotSimulated.with(text));
+            }
         }
 
         run.steps = self.log.steps;

@@ -62,9 +62,14 @@ impl RunRequirements {
         let mut not_applicable = written.claims();
         not_applicable.retain(|claim| !claims.contains(claim));
         for step in &scenario.steps {
-            if let ActionKind::Admin(admin) = &step.action.kind
-                && (admin.expect_exit.is_some() || !admin.expected_output.is_empty())
-            {
+            let expects_result = match &step.action.kind {
+                ActionKind::Admin(admin) => {
+                    admin.expect_exit.is_some() || !admin.expected_output.is_empty()
+                }
+                ActionKind::RunTool(_) => true,
+                _ => false,
+            };
+            if expects_result {
                 not_applicable.push(format!("the result of step `{}`", step.id));
             }
         }

@@ -16,6 +16,7 @@ pub mod batches;
 mod brokers;
 mod clients;
 mod cluster_limits;
+mod confirmed_commits;
 mod consumers;
 mod dependencies;
 mod groups;
@@ -127,6 +128,7 @@ pub struct KafkaState {
     pub clients: Vec<ObservedKafkaClient>,
     pub readers: Vec<Reader>,
     pub transactions: ObservedTransactions,
+    confirmed_commits: confirmed_commits::ConfirmedCommits,
     pub groups: groups::ObservedGroups,
     /// All partitions that ever existed.
     pub partitions: Vec<ObservedPartition>,

@@ -4,7 +4,7 @@
 //! A batch is committed when it is below the high watermark of the confirmed leader. When a new
 //! leader is confirmed, all committed and acknowledged batches that it does not have are lost.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -66,8 +66,8 @@ pub struct ObservedPartition {
     pub(super) committed_before_deletion: Batches,
     /// Acknowledged batches that are not committed yet, keyed by base offset and checksum.
     acked_uncommitted: BTreeMap<(Offset, u32), BatchInfo>,
-    /// Acknowledged batches that were lost.
-    lost_batches: BTreeSet<(Offset, u32)>,
+    /// Acknowledged batches that were lost, keyed by base offset and checksum.
+    lost_batches: BTreeMap<(Offset, u32), BatchInfo>,
     /// All records below this offset were deleted by retention.
     pub deleted_before: Offset,
     /// The offset in the last DeleteRecords request that a leader accepted.
@@ -209,7 +209,7 @@ impl ObservedPartition {
             highest_epoch: LeaderEpoch::default(),
             committed_before_deletion: Batches::default(),
             acked_uncommitted: BTreeMap::new(),
-            lost_batches: BTreeSet::new(),
+            lost_batches: BTreeMap::new(),
             deleted_before: Offset::ZERO,
             requested_log_start: None,
             record_bytes_max: None,
@@ -591,20 +591,21 @@ impl ObservedPartition {
         committed.is_some_and(|batch| {
             batch.base_offset == base && batch.crc == crc && batch.acked.is_acked()
         }) || self.acked_uncommitted.contains_key(&(base, crc))
-            || self.lost_batches.contains(&(base, crc))
+            || self.lost_batches.contains_key(&(base, crc))
     }
 
     /// Whether this acknowledged batch is missing on a later leader. A batch that was merely
     /// deleted does not count.
     pub fn was_lost(&self, base: Offset, crc: u32) -> bool {
-        base >= self.deleted_before && self.lost_batches.contains(&(base, crc))
+        base >= self.deleted_before && self.lost_batches.contains_key(&(base, crc))
     }
 
     /// The lost batches that are committed again, because a later leader still had them.
     pub fn reappeared_batches(&self) -> impl Iterator<Item = &BatchInfo> {
-        self.lost_batches.iter().filter_map(|(base, crc)| {
-            let batch = self.committed.containing(*base);
-            batch.filter(|batch| batch.base_offset == *base && batch.crc == *crc)
+        self.lost_batches.values().filter_map(|lost| {
+            // A program can send equal records, which only their leader epoch tells apart.
+            let batch = self.committed.containing(lost.base_offset);
+            batch.filter(|batch| batch.has_same_records(lost) && !batch.contradicts(lost))
         })
     }
 
@@ -616,7 +617,7 @@ impl ObservedPartition {
     ) -> Vec<LostBatch> {
         let mut lost = Vec::new();
         for batch in batches {
-            self.lost_batches.insert((batch.base_offset, batch.crc));
+            self.lost_batches.insert((batch.base_offset, batch.crc), batch);
             let is_committed = is_committed || batch.acked.is_all();
             let cause = match self.loss_cause(&batch) {
                 Some(LossCause::RetentionOrDeletion) => continue,
@@ -955,5 +956,21 @@ impl ObservedReplica {
             (None, Some(_)) => false,
             (_, None) => true,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_equal_batch_from_a_later_leader_is_not_the_lost_one() {
+        let batch = |epoch| BatchInfo::new(Offset(0), Offset(0), 7, LeaderEpoch(epoch));
+        let mut partition = ObservedPartition::new(TopicPartition::new("orders", 0));
+        partition.batches_lost(vec![batch(0)], true);
+        partition.committed.push(batch(1));
+        assert_eq!(partition.reappeared_batches().count(), 0);
+        partition.committed.push(batch(0));
+        assert_eq!(partition.reappeared_batches().count(), 1);
     }
 }

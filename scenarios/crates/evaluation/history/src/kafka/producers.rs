@@ -69,6 +69,9 @@ impl KafkaState {
                 let partition = self.key_or_insert(partition);
                 let key = BatchKey { partition, base, crc: *crc };
                 self.transactions.batch_acked(client, key, number, *records);
+                if let Some(producer) = self.transactions.producer_of(client) {
+                    self.transactional_batch_acked(producer, key);
+                }
 
                 let copies = self.copies_of_retried_batch(client, partition, number);
                 let is_lost = self.partition(partition).was_lost(base, *crc);

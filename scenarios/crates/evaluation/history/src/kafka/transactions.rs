@@ -115,23 +115,48 @@ impl ObservedTransactions {
     /// A batch's outcome is decided by its producer's next marker, looked up in the committed
     /// records or, failing that, in any replica's log.
     pub fn outcome(&self, batch: BatchKey, partition: &ObservedPartition) -> BatchOutcome {
-        let producer = match self.batches.get(&batch) {
+        match self.batches.get(&batch) {
             None => return BatchOutcome::Committed,
             Some(None) => return BatchOutcome::Marker,
-            Some(Some(producer)) => *producer,
-        };
-        let logs = [&partition.committed]
+            Some(Some(_)) => {}
+        }
+        let mut logs = [&partition.committed]
             .into_iter()
             .chain(partition.replicas.iter().map(|replica| &replica.log));
-        let later = self.markers_from(producer, batch);
-        let marker = logs
-            .filter(|log| batch.is_in(log))
-            .find_map(|log| later.clone().find(|(marker, _)| marker.is_in(log)));
-        match marker {
-            Some((_, TransactionResult::Commit)) => BatchOutcome::Committed,
-            Some((_, TransactionResult::Abort)) => BatchOutcome::Aborted,
+        match logs.find_map(|log| self.marker_in(batch, log)) {
+            Some(TransactionResult::Commit) => BatchOutcome::Committed,
+            Some(TransactionResult::Abort) => BatchOutcome::Aborted,
             None => BatchOutcome::Open,
         }
+    }
+
+    /// The marker that ends a batch's transaction, if this log has both.
+    pub(super) fn marker_in(&self, batch: BatchKey, log: &Batches) -> Option<TransactionResult> {
+        if !batch.is_in(log) {
+            return None;
+        }
+        let producer = (*self.batches.get(&batch)?)?;
+        let (_, result) =
+            self.markers_from(producer, batch).find(|(marker, _)| marker.is_in(log))?;
+        Some(result)
+    }
+
+    /// A producer's batches that start at this offset. Each leader may have appended another one.
+    pub(super) fn batches_at(
+        &self,
+        producer: i64,
+        partition: PartitionKey,
+        base: Offset,
+    ) -> Vec<BatchKey> {
+        let from = BatchKey::lowest_at(partition, base);
+        let to = BatchKey::lowest_at(partition, Offset(base.0 + 1));
+        let own = self.batches.range(from..to).filter(|(_, owner)| **owner == Some(producer));
+        own.map(|(batch, _)| *batch).collect()
+    }
+
+    /// The producer id and epoch of a client's current transaction.
+    pub(super) fn producer_of(&self, client: ClientKey) -> Option<ProducerIdAndEpoch> {
+        Some(self.producers.get(&client)?.session.as_ref()?.producer)
     }
 
     /// A producer's markers from `first` to the end of that partition, on any replica.
@@ -139,7 +164,7 @@ impl ObservedTransactions {
         &self,
         producer: i64,
         first: BatchKey,
-    ) -> impl Iterator<Item = (BatchKey, TransactionResult)> + Clone {
+    ) -> impl Iterator<Item = (BatchKey, TransactionResult)> {
         let end = BatchKey::lowest_at(first.partition, Offset(i64::MAX));
         self.markers
             .range((producer, first)..(producer, end))
@@ -489,6 +514,9 @@ impl KafkaState {
             }
             KafkaClientEvent::TransactionEnded { result, next } => {
                 self.clients[index].transaction_ended(*result, now);
+                if let Some(producer) = self.transactions.producer_of(client) {
+                    self.transaction_confirmed(producer, *result);
+                }
                 if let Some(transaction) = self.transactions.ended(client, *next) {
                     self.changes.push(StateChange::TransactionEnded(transaction));
                 }

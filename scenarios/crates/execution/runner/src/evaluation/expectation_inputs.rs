@@ -182,7 +182,10 @@ impl ExpectationTracker {
         let records = RecordActivity {
             has_committed_records,
             has_program_records: deployment.history.has_program_records,
-            has_acks_zero_program_records: deployment.history.has_acks_zero_program_records,
+            has_acks_zero_program_records: !deployment.history.acks_zero_program_topics.is_empty(),
+            has_program_members: !deployment.history.program_groups.is_empty(),
+            has_unobserved_cluster: !deployment.foreign_nodes.is_empty()
+                && !deployment.java_programs.is_empty(),
         };
         expectations::records::evaluate(plan, impact, clients, records, end, &mut results);
         log_results(results, log)

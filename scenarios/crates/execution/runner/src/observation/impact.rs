@@ -12,7 +12,8 @@ use machine::{Instant, SortedMap, SortedSet};
 
 use history::faults::FaultKind;
 use report::impact::{
-    Impact, NO_COPY_LEFT, PartitionOutage, PartitionState, RecordLoss, UNEXPLAINED_LOSS,
+    ABORTED_AFTER_COMMIT, Impact, NO_COPY_LEFT, PartitionOutage, PartitionState, RecordLoss,
+    UNEXPLAINED_LOSS,
 };
 use report::run::{ClientSummary, Outage, ReaderSummary};
 use report::time::duration;
@@ -291,6 +292,9 @@ fn losses(kafka: &KafkaState) -> Vec<RecordLoss> {
     }
     for (topic, records) in kafka.losses_without_copy() {
         *counts.entry((topic, NO_COPY_LEFT)).or_default() += records;
+    }
+    for (topic, records) in kafka.aborted_after_commit() {
+        *counts.entry((topic, ABORTED_AFTER_COMMIT)).or_default() += records;
     }
     for (topic, records) in &kafka.lost.with_metadata {
         *counts.entry((topic, LossCause::ExternalDamage.keyword())).or_default() += records;

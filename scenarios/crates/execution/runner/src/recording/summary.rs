@@ -518,3 +518,13 @@ pub(crate) fn changed_voter_address(deployment: &Deployment) -> Option<Inconclus
     }
     None
 }
+
+/// Kafka's recovery keeps a gap between segments, and can lose records. The model lacks that bug.
+pub(crate) fn truncation_at_gap(deployment: &Deployment) -> Option<String> {
+    let (node, at) = deployment.history.truncated_at_gap?;
+    Some(format!(
+        "at {at}, {} truncated a log at a gap between segments. Kafka keeps such a gap and can \
+         lose records, which the model does not simulate; try `--engine apache`",
+        deployment.world.name_of(node)
+    ))
+}

@@ -1,7 +1,7 @@
 //! Replays hand-written records of the offsets topic.
 
 use broker::coordinator_records::GroupRecord;
-use broker::event::BrokerEvent;
+use broker::event::{BrokerEvent, GroupEvent};
 use bytes::Bytes;
 use history::NodeEvent;
 use kafka_wire::id::TransactionResult::{Abort, Commit};
@@ -80,4 +80,23 @@ fn a_producer_is_fenced_even_if_the_new_epoch_is_not_stored() {
         events[..],
         [NodeEvent::Broker(BrokerEvent::ProducerFenced { epoch: 7, .. })]
     ));
+}
+
+#[test]
+fn the_session_of_a_streams_member_expires_like_that_of_a_consumer() {
+    let settings = "zookeeper.connect=zk:2181 broker.id=1";
+    let mut broker =
+        TestNode::<CoordinatorObserver>::kafka(KafkaRelease::LAST_WITH_ZOOKEEPER, settings);
+    broker.observe(&Activity::Started);
+    for member in ["Member", "Streams member"] {
+        let line = format!(
+            "[main] INFO org.apache.kafka.coordinator.group.GroupMetadataManager - [GroupId count] \
+             {member} m1 fenced from the group because the member session expired."
+        );
+        let events = broker.observe(&Activity::Logged(line));
+        let [NodeEvent::Broker(BrokerEvent::Group(_, event))] = &events[..] else {
+            panic!("{member}: {events:?}");
+        };
+        assert_eq!(*event, GroupEvent::MemberExpired("m1".into()));
+    }
 }

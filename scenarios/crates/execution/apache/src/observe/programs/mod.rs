@@ -19,8 +19,8 @@ use super::offsets::commit_of;
 use super::wire::KafkaMessage;
 use crate::clients::batch_of;
 
-/// The requests that can change topics, records or group offsets.
-const DECODED_APIS: [Api; 15] = [
+/// The requests that can change topics, records, group offsets or a consumer group's members.
+const DECODED_APIS: [Api; 17] = [
     Api::Produce,
     Api::EndTxn,
     Api::OffsetCommit,
@@ -36,6 +36,8 @@ const DECODED_APIS: [Api; 15] = [
     Api::DeleteRecords,
     Api::DeleteGroups,
     Api::OffsetDelete,
+    Api::JoinGroup,
+    Api::ConsumerGroupHeartbeat,
 ];
 
 /// The unanswered requests on one connection, by correlation id.
@@ -143,6 +145,15 @@ impl Decoder {
                     }
                 } else if body.committed {
                     self.events.push(ProgramEvent::CommitRequested(producer));
+                }
+            }
+            Request::JoinGroup(_) | Request::ConsumerGroupHeartbeat(_) if is_response => {}
+            Request::JoinGroup(body) => {
+                self.events.push(ProgramEvent::JoinRequested(body.group_id.to_string()));
+            }
+            Request::ConsumerGroupHeartbeat(body) => {
+                if body.member_epoch == 0 {
+                    self.events.push(ProgramEvent::JoinRequested(body.group_id.to_string()));
                 }
             }
             _ if is_response => {

@@ -26,6 +26,8 @@ use std::collections::BTreeMap;
 
 use broker::event::BrokerEvent;
 use history::NodeEvent;
+use kafka_wire::id::{Offset, TopicPartition};
+use kraft::raft::RaftEvent;
 use process::Activity;
 
 use super::log_line::LogLine;
@@ -81,7 +83,7 @@ pub struct ReplicaObserver {
     /// The current process of each Kafka node.
     processes: BTreeMap<String, (Lifecycle, ReplicaManager)>,
     splitter: BatchSplitter,
-    missing_offsets: MissingOffsets,
+    missing_offsets: BTreeMap<String, MissingOffsets>,
 }
 
 impl Observer for ReplicaObserver {
@@ -95,11 +97,14 @@ impl Observer for ReplicaObserver {
             let previous = self.processes.remove(cx.node).map(|(_, replicas)| replicas);
             let replicas = ReplicaManager::new(config.clone(), previous, cx.disk);
             self.processes.insert(cx.node.to_owned(), (Lifecycle::default(), replicas));
+            self.missing_offsets.entry(cx.node.to_owned()).or_default();
         }
         let Some((lifecycle, replicas)) = self.processes.get_mut(cx.node) else { return };
         lifecycle.on_activity(activity, config, cx);
         replicas.on_activity(activity, &mut self.splitter, cx);
-        self.missing_offsets.on_activity(activity);
+        if let Some(missing_offsets) = self.missing_offsets.get_mut(cx.node) {
+            missing_offsets.on_activity(activity, cx.disk);
+        }
     }
 
     fn on_log_line(&mut self, line: &LogLine<'_>, cx: &mut Observed<'_>) {
@@ -119,8 +124,16 @@ impl Observer for ReplicaObserver {
             NodeEvent::Broker(BrokerEvent::LogsLoaded { replicas, .. }) => Some(replicas.to_vec()),
             _ => None,
         });
+        let missing_offsets = &self.missing_offsets[cx.node];
         for log in loaded.unwrap_or_default() {
-            self.missing_offsets.check(&log, &log_dirs(config), cx);
+            for log_dir in &log_dirs(config).data {
+                missing_offsets.check(log_dir, &log.partition, log.start, cx);
+            }
+        }
+        // The KRaft observer, which runs first, reports the recovery at the first transition.
+        if class == "QuorumState" && cx.events.iter().any(is_metadata_recovery) {
+            let partition = TopicPartition::new(files::METADATA_TOPIC, 0);
+            missing_offsets.check(&log_dirs(config).metadata, &partition, Offset::ZERO, cx);
         }
     }
 
@@ -133,4 +146,8 @@ impl Observer for ReplicaObserver {
             cx.gaps.push(format!("cannot interpret a message of the {api:?} API"));
         }
     }
+}
+
+fn is_metadata_recovery(event: &NodeEvent) -> bool {
+    matches!(event, NodeEvent::Broker(BrokerEvent::Raft(RaftEvent::Recovered(_))))
 }

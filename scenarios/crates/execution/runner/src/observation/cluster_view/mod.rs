@@ -188,10 +188,21 @@ impl ClusterView<'_> {
         for &voter in &voters {
             let reached = voters.iter().filter(|other| deployment.are_connected(voter, **other));
             if 2 * reached.count() > all {
-                return Some(message!("election-pending", "an election is pending"));
+                return Some(message!(
+                    "election-pending",
+                    "a connected majority has not yet confirmed a leader"
+                ));
             }
         }
         Some(message!("voters-partitioned", "no voter can reach a majority"))
+    }
+
+    /// Which groups a guest or an application joins is not observed.
+    fn has_only_built_in_members(&self, group: &str) -> bool {
+        self.plan.clients.iter().any(|client| client.work.group() == Some(group))
+            && self.plan.guests.is_empty()
+            && self.plan.application.is_none()
+            && !self.state().program_groups.contains(group)
     }
 
     fn zk_client(&self, name: &str) -> Option<&ObservedZkClient> {
@@ -557,12 +568,11 @@ impl KafkaQuery for ClusterView<'_> {
     }
 
     fn group_metric(&self, group: &str, metric: GroupMetric) -> Option<u64> {
-        // These totals come from the events of the members, which guests do not report.
+        // These totals come from the events of the members, which only built-in clients report.
         if matches!(
             metric,
             GroupMetric::Redelivered | GroupMetric::Skipped | GroupMetric::RejectedCommits
-        ) && self.plan.has_custom_clients()
-            && self.plan.clients.iter().all(|client| client.work.group() != Some(group))
+        ) && !self.has_only_built_in_members(group)
         {
             return None;
         }
@@ -671,6 +681,9 @@ impl KafkaQuery for ClusterView<'_> {
         for (_, records) in self.kafka().losses_without_copy().filter(|(of, _)| *of == topic) {
             lost += records;
         }
+        for (_, records) in self.kafka().aborted_after_commit().filter(|(of, _)| *of == topic) {
+            lost += records;
+        }
         for client in self.plan.clients.iter().filter(|client| client.work.topic() == Some(topic)) {
             if let Some(client) = self.kafka_client(&client.id) {
                 lost += self.kafka().never_arrived(client, self.state().now);
@@ -701,6 +714,9 @@ impl KafkaQuery for ClusterView<'_> {
     }
 
     fn may_have_lost_records(&self, topic: &str) -> bool {
+        if self.state().acks_zero_program_topics.contains(topic) {
+            return true;
+        }
         let mut partitions = self.kafka().active_partitions().map(|(_, partition)| partition);
         partitions.any(|partition| {
             *partition.name.topic == *topic && self.kafka().may_have_lost_records(partition)

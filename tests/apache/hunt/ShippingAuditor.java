@@ -1,11 +1,13 @@
 import java.time.Duration;
-import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
 
-/** Exits once the committed orders, and no others, have been shipped at least once. */
-public class ShareAuditor {
-    public static void main(String[] unused) throws InterruptedException {
+/**
+ * Exits once the committed orders, and no others, have been shipped. The argument is
+ * `at-least-once` or `exactly-once`.
+ */
+public class ShippingAuditor {
+    public static void main(String[] args) throws InterruptedException {
         // Waits for the last orders.
         Thread.sleep(10_000);
         var consumer = HuntClients.reader("orders", "shipped");
@@ -15,8 +17,12 @@ public class ShareAuditor {
             for (var record : consumer.poll(Duration.ofSeconds(1))) {
                 if (record.topic().equals("orders")) {
                     orders.add(record.partition() + "@" + record.offset());
-                } else {
-                    shipped.addAll(List.of(record.value().split(" ")));
+                    continue;
+                }
+                for (String position : record.value().split(" ")) {
+                    if (!shipped.add(position) && args[0].equals("exactly-once")) {
+                        throw new AssertionError(position + " was shipped again in " + record);
+                    }
                 }
             }
             System.out.println(orders.size() + " orders, not shipped: " + without(orders, shipped)
