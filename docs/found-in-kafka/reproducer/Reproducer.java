@@ -231,16 +231,9 @@ public class Reproducer {
 
     /** Renews records on one broker and accepts records on another, in one commit. */
     static boolean renewalStallsShareConsumer(boolean commitsSync) throws Exception {
-        createCluster(List.of(1), Map.of());
-        var secondPartition = NewPartitions.increaseTo(2, List.of(List.of(2)));
-        admin.createPartitions(Map.of(ORDERS.topic(), secondPartition)).all().get();
-        var settings = client("share.acknowledgement.mode", "explicit");
-        settings.put("group.id", "shipping");
         var serializer = new StringSerializer();
-        var deserializer = new StringDeserializer();
-        try (var producer = new KafkaProducer<>(CLIENT, serializer, serializer);
-                var consumer = new KafkaShareConsumer<>(settings, deserializer, deserializer)) {
-            consumer.subscribe(List.of(ORDERS.topic()));
+        try (var consumer = shareTwoPartitions();
+                var producer = new KafkaProducer<>(CLIENT, serializer, serializer)) {
             for (var record : pollBothPartitions(producer, consumer)) {
                 // Only an acceptance writes to the share coordinator, so it is answered last.
                 // The lookup by name lets this file compile with releases that lack RENEW.
@@ -264,6 +257,41 @@ public class Reproducer {
         }
     }
 
+    /** Renews one partition's records for a while, and meanwhile produces to the other. */
+    static boolean shareRecordReturnedTwice(int renewalSeconds) throws Exception {
+        var serializer = new StringSerializer();
+        try (var consumer = shareTwoPartitions();
+                var producer = new KafkaProducer<>(CLIENT, serializer, serializer)) {
+            var records = consumer.poll(Duration.ZERO);
+            // The group starts at the end of the log, so this waits until it has joined.
+            for (int attempt = 0; records.isEmpty(); attempt++) {
+                if (attempt == 60) {
+                    throw new IllegalStateException("no poll returned a record");
+                }
+                producer.send(new ProducerRecord<>(ORDERS.topic(), 0, null, "slow")).get();
+                records = consumer.poll(Duration.ofSeconds(1));
+            }
+            producer.send(new ProducerRecord<>(ORDERS.topic(), 1, null, "quick")).get();
+            for (int second = 0; second < renewalSeconds + 3; second++) {
+                String type = second < renewalSeconds ? "RENEW" : "ACCEPT";
+                for (var record : records) {
+                    consumer.acknowledge(record, AcknowledgeType.valueOf(type));
+                    if (type.equals("ACCEPT")) {
+                        System.out.println("accept " + record.partition() + "@" + record.offset());
+                    }
+                }
+                Thread.sleep(1_000);
+                try {
+                    records = consumer.poll(Duration.ofSeconds(1));
+                } catch (IllegalStateException e) {
+                    System.out.println("poll() throws " + e);
+                    return e.getMessage().startsWith("All records must be acknowledged");
+                }
+            }
+            return false;
+        }
+    }
+
     public static void main(String[] arguments) throws Exception {
         directory = Files.createTempDirectory("kafka-reproducer");
         int exitCode = 1;
@@ -280,6 +308,8 @@ public class Reproducer {
                 case "old-epoch-blocks-consumer--control" -> oldEpochBlocksConsumer("consumer");
                 case "renewal-stalls-share-consumer" -> renewalStallsShareConsumer(true);
                 case "renewal-stalls-share-consumer--control" -> renewalStallsShareConsumer(false);
+                case "share-record-returned-twice" -> shareRecordReturnedTwice(45);
+                case "share-record-returned-twice--control" -> shareRecordReturnedTwice(5);
                 default -> throw new IllegalArgumentException("unknown finding " + arguments[0]);
             };
             System.out.println(isReproduced ? "REPRODUCED" : "not reproduced");
@@ -469,6 +499,19 @@ public class Reproducer {
             }
         }
         System.out.println("acknowledged: " + List.of(values));
+    }
+
+    /** Creates a cluster with a partition on each of two brokers, and a share consumer of both. */
+    static KafkaShareConsumer<String, String> shareTwoPartitions() throws Exception {
+        createCluster(List.of(1), Map.of());
+        var secondPartition = NewPartitions.increaseTo(2, List.of(List.of(2)));
+        admin.createPartitions(Map.of(ORDERS.topic(), secondPartition)).all().get();
+        var settings = client("share.acknowledgement.mode", "explicit");
+        settings.put("group.id", "shipping");
+        var text = new StringDeserializer();
+        var consumer = new KafkaShareConsumer<>(settings, text, text);
+        consumer.subscribe(List.of(ORDERS.topic()));
+        return consumer;
     }
 
     static void sendToBothPartitions(KafkaProducer<String, String> producer) throws Exception {
