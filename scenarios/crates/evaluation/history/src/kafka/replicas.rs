@@ -77,8 +77,10 @@ impl KafkaState {
                 self.changes.push(StateChange::LogStartMoved { at, high_watermark, to });
             }
             BrokerEvent::LogCleaned { partition, end, rewritten, .. } => {
-                let key = self.key_or_insert(partition);
-                self.partitions[key.index()].cleaned(*end, rewritten);
+                let at = self.replica_key(by, partition);
+                self.partitions[at.partition.index()].cleaned(*end, rewritten);
+                // The cleaner has synced its output, which replaces these segments.
+                self.replica_mut(at).segments.retain(|base| base >= end);
             }
             BrokerEvent::SegmentRolled { partition, base } => {
                 let at = self.replica_key(by, partition);
