@@ -11,7 +11,7 @@ use std::time::Duration;
 use explore::chaos::ChaosSource;
 use report::run::Verdict;
 use runner::invariant_list;
-use tests::{corpus, invariant_named, problems, root, run_scenario, stem};
+use tests::{corpus, invariant_named, problems, root, run_scenario, run_source, stem};
 
 #[test]
 fn every_invariant_is_violated_by_its_first_scenario() {
@@ -24,6 +24,22 @@ fn every_invariant_is_violated_by_its_first_scenario() {
 #[ignore = "full suite"]
 fn every_failing_scenario_violates_the_invariant_it_is_named_after() {
     assert_violate_their_invariants(corpus("failing"));
+}
+
+/// The invariant skips the segments that the cleaner has replaced, but not the later ones.
+#[test]
+#[ignore = "full suite"]
+fn an_early_recovery_point_is_caught_in_a_compacted_log() {
+    let source = include_str!(
+        "../corpus/failing/checkpoint-ahead-of-log--advances-recovery-point-before-sync.toml"
+    );
+    let source = source
+        .replace("= 5000 }", "= 5000, 'cleanup.policy' = 'compact' }")
+        .replace("= 500 }", "= 500, 'log.cleaner.backoff.ms' = 5000 }")
+        .replace("acks = ", "keys = 5, acks = ");
+    let run = run_source(&source, "test", 1);
+    assert!(run.coverage_points.iter().any(|point| point == "log-compacted"));
+    assert_eq!(run.violations[0].invariant, "checkpoint-ahead-of-log");
 }
 
 fn assert_violate_their_invariants(paths: Vec<PathBuf>) {
