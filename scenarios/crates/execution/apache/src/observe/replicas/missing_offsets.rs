@@ -67,7 +67,10 @@ fn rolled_before_gap(
     let new_base = files::segment_base(name)?;
     let base = files::segments(disk, dir).into_iter().rfind(|base| *base < new_base)?;
     let end = segment_end(&files::segment_path(dir, base), base, disk)?;
-    (end < new_base).then_some((partition_of(dir)?, base, end))
+    if end >= new_base {
+        return None;
+    }
+    Some((partition_of(dir)?, base, end))
 }
 
 /// The segment that the cleaner has completed, if `path` is its swap file.
@@ -90,6 +93,8 @@ fn partition_of(dir: &str) -> Option<TopicPartition> {
 fn segment_end(path: &str, base: Offset, disk: &dyn DiskContents) -> Option<Offset> {
     let headers = files::headers(disk, path);
     let size = headers.iter().map(|header| header.size as u64).sum();
-    let end = headers.last().map_or(base, |last| last.next_offset());
-    (disk.file_len(path) == Some(size)).then_some(end)
+    if disk.file_len(path) != Some(size) {
+        return None;
+    }
+    Some(headers.last().map_or(base, |last| last.next_offset()))
 }
