@@ -425,6 +425,13 @@ fn a_run_that_cannot_be_evaluated_is_inconclusive() {
 }
 
 #[test]
+fn built_in_clients_cannot_show_that_an_application_has_no_duplicates() {
+    let shop = client("shop").does(produce("shipments").rate(1));
+    let run = run(&scenario(toy("")).client(shop).expect(no_duplicates()));
+    assert_reports(&run, Verdict::Inconclusive, "duplicates of an application are not counted");
+}
+
+#[test]
 fn a_shared_link_cannot_execute_a_command() {
     let request = format!(r#"{{"picture": {:?}}}"#, text_of(&scenario(toy(""))));
     let response = Backend::default().handle(request.as_bytes(), &|_| {});

@@ -222,6 +222,10 @@ fn expectations_without_evidence_about_guests_are_not_evaluated() -> Result<(), 
     for builder in [
         idle.clone().expect(no_data_loss()),
         idle.expect(finally("redelivered(billing) = 0")),
+        // The guest could be a second member of this group.
+        busy.clone()
+            .client(client("reader").does(consume("orders").group("billing")))
+            .expect(finally("redelivered(billing) = 0")),
         busy.clone().expect(no_duplicates()),
         busy.clone().expect(max_outage(secs(5))),
         busy.expect(no_outages()),
