@@ -8,6 +8,7 @@ use broker::config::KafkaConfig;
 use broker::event::BrokerEvent;
 use broker::event::GroupEvent::{self, *};
 use bytes::Bytes;
+use cluster::Version;
 use kafka_client::event::OffsetCommit;
 use kafka_client::group_error_of;
 use kafka_proxy::frames::TopicNames;
@@ -24,6 +25,8 @@ use crate::observe::log_line::LogLine;
 use crate::observe::observer::Observed;
 use crate::observe::offsets::{self, GroupOffset};
 use crate::observe::wire::KafkaMessage;
+
+const JAVA_COORDINATOR_SINCE: Version = Version::exact([4, 0, 0]);
 
 /// A broker handles one request per connection at a time, so a connection identifies a request.
 pub struct GroupCoordinator {
@@ -57,6 +60,30 @@ struct PendingJoin {
 struct CompletingGeneration {
     generation: i32,
     is_start_reported: bool,
+}
+
+/// An OffsetFetch request for one partition, and what its coordinator had done when it responded.
+pub struct OffsetFetch {
+    pub received_at: Instant,
+    pub requires_stable: bool,
+    pub loaded_at: Option<Instant>,
+    pub committed_at: Option<Instant>,
+}
+
+impl OffsetFetch {
+    /// A response need not reflect a commit that completed during the request.
+    ///
+    /// Without `require_stable`, the Java coordinator reads at its high watermark
+    /// (`GroupCoordinatorService.fetchOffsets`), which may be below the commits that it has loaded.
+    /// A commit of its own shows that the high watermark has passed them.
+    pub fn must_return_last_commit(&self, version: Version) -> bool {
+        if self.committed_at >= Some(self.received_at) {
+            return false;
+        }
+        self.requires_stable
+            || version < JAVA_COORDINATOR_SINCE
+            || self.committed_at > self.loaded_at
+    }
 }
 
 fn emit(group: &str, event: GroupEvent, observed: &mut Observed<'_>) {
@@ -314,9 +341,16 @@ impl GroupCoordinator {
                 for GroupOffset { group, partition, offset } in
                     offsets::fetched(request, body, names)
                 {
-                    // The response need not reflect a commit that completed during the request.
-                    let committed_at = self.committed_at.get(&(group.clone(), partition.clone()));
-                    if committed_at < Some(&received_at) {
+                    let fetch = OffsetFetch {
+                        received_at,
+                        requires_stable: request.require_stable,
+                        loaded_at: self.loaded_at.get(&self.partition_of(&group)).copied(),
+                        committed_at: self
+                            .committed_at
+                            .get(&(group.clone(), partition.clone()))
+                            .copied(),
+                    };
+                    if fetch.must_return_last_commit(observed.version) {
                         emit(&group, OffsetFetched(partition, offset), observed);
                     }
                 }

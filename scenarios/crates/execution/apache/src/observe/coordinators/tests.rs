@@ -3,15 +3,18 @@
 use broker::coordinator_records::GroupRecord;
 use broker::event::{BrokerEvent, GroupEvent};
 use bytes::Bytes;
+use cluster::Version;
 use history::NodeEvent;
 use kafka_wire::id::TransactionResult::{Abort, Commit};
 use kafka_wire::id::{LeaderEpoch, ProducerIdAndEpoch, TopicPartition};
 use kafka_wire::record_batch::{EndTransactionMarker, Record, build_batch, in_transaction};
 use kafka_wire::release::KafkaRelease;
+use machine::{Duration, Instant};
 use process::Activity;
 
 use super::CoordinatorObserver;
 use super::group_log::GroupLog;
+use super::groups::OffsetFetch;
 use super::internal_log::valid_batches;
 use crate::observe::test_node::TestNode;
 
@@ -62,6 +65,24 @@ fn a_batch_that_the_cleaner_rewrote_is_not_a_new_commit() {
         broker.observe(&Activity::Wrote { path, offset: 0, bytes: commit(Some(committed)) });
         assert_eq!(broker.gaps.len(), gaps);
     }
+}
+
+#[test]
+fn only_an_unstable_read_from_a_new_java_coordinator_may_miss_a_commit() {
+    let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
+    let (scala, java) = (Version::exact([3, 9, 1]), Version::exact([4, 4, 0]));
+    let new = OffsetFetch {
+        received_at: at(9),
+        requires_stable: false,
+        loaded_at: Some(at(5)),
+        committed_at: None,
+    };
+    assert!(!new.must_return_last_commit(java));
+    assert!(!OffsetFetch { committed_at: Some(at(2)), ..new }.must_return_last_commit(java));
+
+    assert!(new.must_return_last_commit(scala));
+    assert!(OffsetFetch { requires_stable: true, ..new }.must_return_last_commit(java));
+    assert!(OffsetFetch { committed_at: Some(at(7)), ..new }.must_return_last_commit(java));
 }
 
 #[test]
