@@ -423,6 +423,7 @@ fn the_limit_on_sessions_explains_an_early_expiry() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_slow_first_election_is_reported_without_any_step() {
     let cluster = "controllers = 3\nbrokers = 1\n\
                    kafka-config = { 'controller.quorum.election.timeout.ms' = 25000 }";

@@ -252,6 +252,7 @@ fn ends_transaction(event: &NodeEvent) -> bool {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn corrupted_messages_do_not_trigger_assertions() {
     for section in [ZOOKEEPER_2_5, ZOOKEEPER_3_9, KRAFT_3_9, KRAFT_4_1] {
         let mut found = Findings::default();

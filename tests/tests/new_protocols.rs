@@ -75,6 +75,7 @@ fn brokers_reject_a_disabled_protocol_or_assignor() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_member_that_restarts_waits_for_its_former_session() {
     let kill = r#"{ at = "15s", do = "kill", nodes = "c-1", for = "2s" }"#;
     for protocol in ["classic", "consumer"] {
@@ -159,6 +160,7 @@ fn members_need_not_revoke_the_partitions_of_a_recreated_topic() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_leader_may_wait_for_a_coordinator_that_has_been_replaced() {
     let settings = r#""transaction.state.log.num.partitions" = 1,
         "replica.socket.timeout.ms" = 3000, "controller.socket.timeout.ms" = 3000,"#;

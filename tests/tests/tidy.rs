@@ -392,6 +392,7 @@ fn cycles(modules: &Modules) -> Vec<BTreeSet<Vec<String>>> {
 /// A cycle between two files in one directory is allowed if ARCHITECTURE.md names both on one line,
 /// with the reason. Cycles between directories are not allowed.
 #[test]
+#[ignore = "full suite"]
 fn modules_import_in_one_direction() {
     let architecture = read(&root().join("ARCHITECTURE.md"));
     let mut offenders = Vec::new();
@@ -514,6 +515,7 @@ fn a_defect_macro_in_an_expression_is_not_a_statement() {
 /// state machine passes the configured bugs to its context. CI also compiles the code without these
 /// statements.
 #[test]
+#[ignore = "full suite"]
 fn injected_bugs_occur_only_in_defect_statements() {
     let declared = declared_bugs();
     let switches = [

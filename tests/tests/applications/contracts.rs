@@ -32,6 +32,7 @@ fn a_search_without_a_fitting_contract_finds_failures_but_does_not_pass() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_check_command_decides_once_it_has_noticed_damage() {
     let faulted = |application| run(&scenario(application).step(rejected_produce(5)));
     assert_reports(&faulted(checked_by("", STRICT)), Verdict::Pass, "by the `check` command");

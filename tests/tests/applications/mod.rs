@@ -332,6 +332,7 @@ fn an_early_commit_proposes_an_injection_point() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn an_application_that_waits_for_a_slow_side_effect_passes() {
     for rest in ["prints", "posts", "prints | cat"] {
         let run = run(&scenario(sink(rest).first_effect_takes(secs(12))));

@@ -41,6 +41,7 @@ fn a_sweep_reports_the_errors_in_the_cluster_files() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_resumed_sweep_does_not_count_runs_under_two_names() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let database = directory.path().join("sweep.db").display().to_string();
@@ -88,6 +89,7 @@ fn combined_shards_match_an_unsharded_sweep() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_killed_sweep_resumes_without_losing_or_duplicating_seeds() {
     let (directory, file) = scenario(&healthy());
     let database = directory.path().join("sweep.sqlite").display().to_string();
@@ -167,6 +169,7 @@ fn removing_a_fault_does_not_change_earlier_events() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_known_issue_is_named_and_fails_only_if_it_is_denied() {
     let lost = include_str!(
         "../../../../../../tests/corpus/failing/recovery--min-isr-changed-without-a-leader.toml"

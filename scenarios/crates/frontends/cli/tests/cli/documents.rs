@@ -176,6 +176,7 @@ fn other_commands_and_their_options_exist() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn documented_scenarios_pass() {
     for text in blocks("toml").iter().filter(|block| block.contains("\nduration")) {
         let (_directory, file) = scenario(text);

@@ -106,6 +106,7 @@ fn the_schema_is_json() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn explanations_are_json_on_request() {
     let output = rehearsal(&["explain", "Z02", "exactly-once", "stray-leader", "--json"]);
     let kinds: Vec<_> = json_lines(&output.out).iter().map(|entry| entry["kind"].clone()).collect();

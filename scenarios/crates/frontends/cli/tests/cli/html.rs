@@ -57,6 +57,7 @@ fn a_report_shows_the_outage_its_causes_and_mitigations() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn what_if_writes_an_html_report() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let file = directory.path().join("report.html").display().to_string();

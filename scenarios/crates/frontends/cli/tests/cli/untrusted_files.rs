@@ -143,6 +143,7 @@ fn a_secret_from_the_environment_is_masked_or_rejected() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn every_kind_of_expansion_is_limited() {
     /// Defines `a0` as 100 kB of text, and each further variable as 30 times the previous one.
     fn chain(definition: &str, reference: &str) -> String {

@@ -122,6 +122,7 @@ fn the_gate_fails_until_the_fixes_are_applied() {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_baseline_allows_known_weaknesses_and_improvements_but_not_regressions() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let path = |name: &str| directory.path().join(name).display().to_string();

@@ -64,6 +64,7 @@ fn a_failure_shows_its_cause_and_replay_command() -> Result<(), ScenarioError> {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_scenario_file_failure_also_shows_the_cli_replay_command() -> Result<(), ScenarioError> {
     let compose = "../../../clusters/wurstmeister-three-by-mistake/docker-compose.yml";
     let file = "../../../library/lose-two-of-three-zookeepers.toml";

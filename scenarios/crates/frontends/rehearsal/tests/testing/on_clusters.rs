@@ -159,6 +159,7 @@ fn a_restart_waits_for_the_grace_period_and_may_come_after_the_restart_policy() 
 /// After a reboot, the broker exits because its old session is still open. Docker restarts it until
 /// the session expires, which is 18 s plus up to two ticks after ZooKeeper recovers.
 #[test]
+#[ignore = "full suite"]
 fn a_restart_policy_brings_a_broker_back_after_a_reboot() {
     let scenario = |end: &str| {
         format!(
