@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use super::help::commands;
 use super::up::Up;
-use super::{Finished, assert_has, assert_only_error_output, command, json_lines, rehearsal, run};
+use super::{Finished, assert_only_error_output, command, json_lines, rehearsal, run};
 
 const COMPOSE: &str = "\
 services:
@@ -399,7 +399,7 @@ fn a_failed_write_exits_3_after_the_result() {
     ] {
         let Finished { code, out, err } = workspace.run(line);
         assert_eq!(code, Some(3), "{line}");
-        assert_has(&(out + &err), &[result, "cannot write `/dev/full`"]);
+        super::assert_has(&(out + &err), &[result, "cannot write `/dev/full`"]);
     }
 }
 
@@ -437,7 +437,7 @@ fn an_edited_failure_file_is_kept() {
     workspace.write("shop.sh", "true\n");
     workspace.write("shop.failure.toml", "precious\n");
     let finished = workspace.run("test shop.toml");
-    assert_has(&finished.out, &["FAIL", "rehearsal run shop.failure-2.toml"]);
+    super::assert_has(&finished.out, &["FAIL", "rehearsal run shop.failure-2.toml"]);
     assert_eq!(workspace.read("shop.failure.toml"), "precious\n");
 }
 
