@@ -272,6 +272,9 @@ fn the_evidence_for_each_issue_matches_the_recordings() {
         {
             errors.push(format!("{control} did not pass"));
         }
+        if tests::run_source(&read(&scenario_of(&control)), &control, 1).verdict != Verdict::Pass {
+            errors.push(format!("the simulation of {control} does not pass"));
+        }
         // The scenario must fail because of this issue. Only a simulation can identify the cause.
         let simulated = simulate(&scenario_of(name), &recordings_of(name)[0], 3);
         let mut failures = simulated.iter().flat_map(|run| &run.failures);
