@@ -162,3 +162,22 @@ fn records_that_are_aborted_after_their_commit_are_lost() {
     // Records that the producer aborted on purpose are not lost.
     assert_eq!(statuses(&run_on("4.2")), [ExpectationStatus::Held; 2]);
 }
+
+#[test]
+fn records_that_lose_their_commit_marker_are_lost_although_other_producers_commit() {
+    let source = "name = 'marker'\nduration = '70s'\n\
+        [cluster]\nkafka-version = '4.2'\ncontrollers = 1\nbrokers = 3\n\
+        broker-start-time = '0.5s..1s'\n\
+        topics = [{ name = 't', replicas = [[2, 3]], min-insync-replicas = 1, \
+        config = { 'unclean.leader.election.enable' = true } }, { name = 'u', replicas = [[1]] }]\n\
+        [cluster.kafka-config]\n'transaction.state.log.num.partitions' = 1\n\
+        'transaction.state.log.replication.factor' = 3\n'transaction.state.log.min.isr' = 1\n\
+        'broker.heartbeat.interval.ms' = 500\n'broker.session.timeout.ms' = 2000\n\
+        [[clients]]\nid = 'p'\nproduce = { topic = 't', every = '30s', transactional = true, \
+        commit-after = '6s', abort-every = 2 }\n\
+        [[clients]]\nid = 'q'\nproduce = { topic = 'u', every = '1s', transactional = true }\n\
+        [timeline]\nsteps = [{ at = '6s', do = 'stop', nodes = 'kafka-3', for = '14s' }, \
+        { at = '17s', do = 'kill', nodes = 'kafka-2', for = '12s' }]";
+    let lost = run_source(source, "test", 1).impact.lost;
+    assert!(lost.iter().any(|loss| loss.cause == ABORTED_AFTER_COMMIT), "{lost:?}");
+}

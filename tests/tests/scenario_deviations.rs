@@ -324,4 +324,13 @@ fn a_log_gap_that_kafka_would_keep_makes_the_run_inconclusive() {
     assert_verdict(&run, Verdict::Inconclusive, "gap between segments");
     let killed = run_source(&source.replace("power-loss", "kill"), "test.toml", 1);
     assert_eq!(killed.verdict, Verdict::Pass, "{}", problems(&killed));
+
+    // Random faults tolerate all known issues, but never a broken expectation.
+    let tolerant = |expectation: &str| {
+        run_source(&format!("{source}known-issues = ['*']\n{expectation}"), "test.toml", 1)
+    };
+    assert_eq!(tolerant("").verdict, Verdict::Pass);
+    assert_verdict(&tolerant("no-data-loss = true"), Verdict::Inconclusive, "gap between segments");
+    let counted = tolerant("finally = ['lost(orders) = 0']");
+    assert_verdict(&counted, Verdict::Inconclusive, "lost(orders) is unknown");
 }

@@ -12,10 +12,14 @@ import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.NewPartitions;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.admin.RecordsToDelete;
+import org.apache.kafka.clients.consumer.CommitFailedException;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /** The `java` clients of the scenarios in this directory. The first argument selects one. */
@@ -28,6 +32,7 @@ class Probe {
             case "administer" -> administer();
             case "produce" -> produce("orders");
             case "transact" -> transact();
+            case "commit" -> commitWithoutJoining();
             case "lose-thread" -> new Thread(() -> List.of().iterator().next()).start();
             case "throw" -> {
                 onShutdown(() -> System.out.println("the hook ran"));
@@ -109,6 +114,17 @@ class Probe {
             producer.beginTransaction();
             producer.send(new ProducerRecord<>("orders", "aborted")).get();
             producer.abortTransaction();
+        }
+    }
+
+    private static void commitWithoutJoining() {
+        var config = new HashMap<>(CONFIG);
+        config.put("group.id", "billing");
+        var text = new StringDeserializer();
+        try (var consumer = new KafkaConsumer<>(config, text, text)) {
+            consumer.commitSync(Map.of(new TopicPartition("orders", 0), new OffsetAndMetadata(0)));
+        } catch (CommitFailedException e) {
+            System.out.println("rejected");
         }
     }
 

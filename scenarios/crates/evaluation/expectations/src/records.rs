@@ -17,10 +17,12 @@ pub struct RecordActivity {
     /// Whether a `java` client, a tool or a plug-in has sent records.
     pub has_program_records: bool,
     pub has_acks_zero_program_records: bool,
-    /// Whether one of them has asked to join a consumer group.
-    pub has_program_members: bool,
+    /// Whether one of them has asked to join a consumer group, or has sent offsets for one.
+    pub has_program_groups: bool,
     /// Whether a program or a tool can reach a cluster that is not observed.
     pub has_unobserved_cluster: bool,
+    /// Whether a node has found a gap between the segments of a log.
+    pub has_log_gap: bool,
 }
 
 const UNOBSERVED_CLUSTER: &str = "the records of the other Kafka clusters are not observed; use \
@@ -99,6 +101,10 @@ fn evaluate_data_loss(
         (None, None) if activity.has_unobserved_cluster => {
             results.add(kind, text, NotEvaluated, UNOBSERVED_CLUSTER);
         }
+        (None, None) if activity.has_log_gap => {
+            let why = "a log had a gap between segments, where Kafka can lose records";
+            results.add(kind, text, NotEvaluated, why);
+        }
         (None, None) if is_untested => {
             results.add(kind, text, NotEvaluated, "no client produced a record");
         }
@@ -133,7 +139,7 @@ fn evaluate_duplicates(
     } else if activity.has_program_records {
         let why = "a program, tool or plug-in sent records, whose duplicates are not observed";
         results.add(kind, text, NotEvaluated, why);
-    } else if !plan.java_clients.is_empty() || activity.has_program_members {
+    } else if !plan.java_clients.is_empty() || activity.has_program_groups {
         let why = "redeliveries to programs and tools are not observed; count them in a program";
         results.add(kind, text, NotEvaluated, why);
     } else if plan.application.is_some() {

@@ -146,6 +146,11 @@ pub struct History {
     pub acks_zero_program_topics: SortedSet<String>,
     /// The consumer groups that a JVM program has asked to join.
     pub program_groups: SortedSet<String>,
+    /// The groups for which a JVM program has sent offsets. That does not require joining them.
+    pub program_commit_groups: SortedSet<String>,
+    /// Whether a node on either engine has found a gap between segments. Kafka keeps such a gap,
+    /// which this history cannot represent, so it may have lost more records than are counted.
+    pub has_log_gap: bool,
     /// The first broker of the model that truncated a log at a gap between segments, and when.
     pub truncated_at_gap: Option<(NodeId, Instant)>,
 }
@@ -273,6 +278,7 @@ impl History {
                 }
             }
             NodeEvent::Broker(BrokerEvent::TruncatedAtGap(_)) => {
+                self.has_log_gap = true;
                 self.truncated_at_gap.get_or_insert((node, now));
             }
             NodeEvent::Broker(BrokerEvent::Raft(event)) => self.apply_raft_event(node, event),

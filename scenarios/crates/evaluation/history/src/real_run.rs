@@ -6,7 +6,7 @@ use kafka_wire::id::ControllerEpoch;
 use world::NodeId;
 
 use super::{History, ObservedServerState};
-use crate::real_event::{RealEvent, ZkServerMode};
+use crate::real_event::{JvmSymptom, RealEvent, ZkServerMode};
 
 impl History {
     fn apply_program_event(&mut self, event: &ProgramEvent) {
@@ -27,6 +27,7 @@ impl History {
             ProgramEvent::CommandSent(_, command) => self.kafka.command_sent(None, command),
             // What the program reads or skips on behalf of a built-in group is not observed.
             ProgramEvent::OffsetsSent { commit, .. } => {
+                self.program_commit_groups.insert(commit.group.to_string());
                 let mut groups = self.kafka.readers.iter().filter(|reader| reader.is_group);
                 self.has_guests |= groups.any(|group| group.name == commit.group);
             }
@@ -38,10 +39,10 @@ impl History {
     pub(super) fn apply_real_event(&mut self, node: NodeId, event: &RealEvent) {
         match event {
             RealEvent::Logged { .. }
-            | RealEvent::Failed(_)
             | RealEvent::Printed(_)
             | RealEvent::ShutdownBegan
             | RealEvent::Exited { .. } => {}
+            RealEvent::Failed(failure) => self.has_log_gap |= failure.symptom == JvmSymptom::LogGap,
             RealEvent::ReplicaLocated { partition, directory, is_skipped } => {
                 self.kafka.replica_located(node, partition, directory, *is_skipped);
             }

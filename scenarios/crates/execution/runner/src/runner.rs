@@ -1107,7 +1107,8 @@ impl<'w> Runner<'w> {
         }
 
         if let Some(text) = summary::truncation_at_gap(&self.deployment) {
-            // A run that tolerates all of Kafka's known bugs makes no claim about this one.
+            // A run that tolerates all of Kafka's known bugs also tolerates this one. Its
+            // expectations about losses are not evaluated.
             if self.plan.expectations.known == KnownIssue::ALL {
                 run.warnings.push(text);
             } else {

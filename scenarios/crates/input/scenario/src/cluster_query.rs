@@ -292,8 +292,8 @@ pub trait KafkaQuery {
     /// logs.
     fn lost_records(&self, topic: &str) -> u64;
 
-    /// Whether more records may have been lost: on damaged disks that no broker has read yet, or
-    /// from a program that uses acks=0.
+    /// Whether more records may have been lost: on damaged disks that no broker has read yet, in a
+    /// gap between segments, or from a program that uses acks=0.
     fn may_have_lost_records(&self, _topic: &str) -> bool {
         false
     }

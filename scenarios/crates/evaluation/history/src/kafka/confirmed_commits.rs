@@ -14,6 +14,8 @@ pub(super) struct ConfirmedCommits {
     open: SortedMap<ProducerIdAndEpoch, Vec<BatchKey>>,
     /// The batches of successful commits that had no commit marker when they were last examined.
     unmarked: Vec<BatchKey>,
+    /// The others. They can only be aborted if their marker is lost.
+    marked: Vec<BatchKey>,
 }
 
 impl KafkaState {
@@ -48,17 +50,20 @@ impl KafkaState {
             return;
         }
         // This keeps the list short, because a condition can read it after every event.
-        self.confirmed_commits.unmarked.retain(|batch| {
+        let ConfirmedCommits { unmarked, marked, .. } = &mut self.confirmed_commits;
+        marked.extend(unmarked.extract_if(.., |batch| {
             let committed = &self.partitions[batch.partition.index()].committed;
-            self.transactions.marker_in(*batch, committed) != Some(TransactionResult::Commit)
-        });
-        self.confirmed_commits.unmarked.extend(batches);
+            self.transactions.marker_in(*batch, committed) == Some(TransactionResult::Commit)
+        }));
+        unmarked.extend(batches);
     }
 
     /// The topic and record count of each such batch. One that has left the log is counted as an
     /// ordinary loss instead.
     pub fn aborted_after_commit(&self) -> impl Iterator<Item = (&str, u64)> {
-        self.confirmed_commits.unmarked.iter().filter_map(|batch| {
+        let ConfirmedCommits { unmarked, marked, .. } = &self.confirmed_commits;
+        let marked = if self.losses().is_empty() { &[] } else { marked.as_slice() };
+        unmarked.iter().chain(marked).filter_map(|batch| {
             let partition = self.partition(batch.partition);
             let stored = partition.committed.containing(batch.base)?;
             if stored.crc != batch.crc

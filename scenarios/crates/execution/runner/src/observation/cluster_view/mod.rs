@@ -576,6 +576,13 @@ impl KafkaQuery for ClusterView<'_> {
         {
             return None;
         }
+        // A program can also read and commit without joining. What it makes the members skip is
+        // still observed.
+        if matches!(metric, GroupMetric::Redelivered | GroupMetric::RejectedCommits)
+            && self.state().program_commit_groups.contains(group)
+        {
+            return None;
+        }
         let value = self.kafka().group_metric(group, metric)?;
         if metric != GroupMetric::Members || self.actual.is_none() {
             return Some(value);
@@ -714,7 +721,7 @@ impl KafkaQuery for ClusterView<'_> {
     }
 
     fn may_have_lost_records(&self, topic: &str) -> bool {
-        if self.state().acks_zero_program_topics.contains(topic) {
+        if self.state().has_log_gap || self.state().acks_zero_program_topics.contains(topic) {
             return true;
         }
         let mut partitions = self.kafka().active_partitions().map(|(_, partition)| partition);
