@@ -153,8 +153,22 @@ impl Generator {
         for id in 0..self.rng.below(3) {
             source += &format!("[[clients]]\nid = 'c{id}'\n{}\n", self.consumer(id));
         }
+        if source.contains("'replica.fetch.min.bytes' = 100000") {
+            source += &allow_slow_clients(&source);
+        }
         source
     }
+}
+
+/// Followers that wait for a large response delay every commit by `replica.fetch.wait.max.ms`.
+/// Requests then queue for more than a second, which is an outage, on Apache's code too.
+fn allow_slow_clients(source: &str) -> String {
+    let outages: Vec<_> = ["produce", "consume"]
+        .iter()
+        .filter(|workload| source.contains(&format!("\n{workload} = ")))
+        .map(|workload| format!("{{ operation = '{workload}(*)', may-begin = '0s..end' }}"))
+        .collect();
+    format!("[expect]\noutage = [{}]\n", outages.join(", "))
 }
 
 #[test]
