@@ -5,7 +5,7 @@
 
 use machine::{Rng, RngKey};
 use report::run::Verdict;
-use tests::{problems, run_source, seeds_or};
+use tests::{allowing_outages, problems, run_source, seeds_or};
 
 struct Generator {
     rng: Rng,
@@ -58,7 +58,6 @@ impl Generator {
         config += &self.some_of(&[
             ("replica.lag.time.max.ms", &["2000", "10000", "600000"]),
             ("replica.fetch.wait.max.ms", &["50", "1500"]),
-            ("replica.fetch.min.bytes", &["1", "100000"]),
             ("replica.fetch.max.bytes", &["200", "10000000"]),
             ("replica.high.watermark.checkpoint.interval.ms", &["100", "600000"]),
             ("log.flush.interval.messages", &["1", "7"]),
@@ -153,22 +152,8 @@ impl Generator {
         for id in 0..self.rng.below(3) {
             source += &format!("[[clients]]\nid = 'c{id}'\n{}\n", self.consumer(id));
         }
-        if source.contains("'replica.fetch.min.bytes' = 100000") {
-            source += &allow_slow_clients(&source);
-        }
         source
     }
-}
-
-/// Followers that wait for a large response delay every commit by `replica.fetch.wait.max.ms`.
-/// Requests then queue for more than a second, which is an outage, on Apache's code too.
-fn allow_slow_clients(source: &str) -> String {
-    let outages: Vec<_> = ["produce", "consume"]
-        .iter()
-        .filter(|workload| source.contains(&format!("\n{workload} = ")))
-        .map(|workload| format!("{{ operation = '{workload}(*)', may-begin = '0s..end' }}"))
-        .collect();
-    format!("[expect]\noutage = [{}]\n", outages.join(", "))
 }
 
 #[test]
@@ -182,4 +167,37 @@ fn valid_clusters_pass_without_data_loss() {
         }
     }
     assert!(failures.is_empty(), "{} runs:\n{}", failures.len(), failures.join("\n"));
+}
+
+/// The generator omits `replica.fetch.min.bytes`, because followers that wait for a large response
+/// delay every commit. That can cause an outage without any fault, on Apache's code too.
+#[test]
+fn a_large_minimum_fetch_size_causes_an_outage_only_with_a_long_wait() {
+    let run = |wait_ms: u32| {
+        let source = format!(
+            "name = 'x'
+            duration = '40s'
+            clients = [
+              {{ id = 'p', produce = {{ topic = 'input', every = '2s', acks = 'all' }} }},
+              {{ id = 'c', consume = {{ topic = 'input' }} }},
+            ]
+            expect = {{ outage = [] }}
+            [cluster]
+            controllers = 1
+            brokers = 3
+            topics = [{{ name = 'input', partitions = 2, replication-factor = 3 }}]
+            [cluster.kafka-config]
+            'replica.fetch.min.bytes' = 100000
+            'replica.fetch.wait.max.ms' = {wait_ms}"
+        );
+        run_source(&source, "large-fetches", 1)
+    };
+
+    let short_wait = run(200);
+    assert_eq!(short_wait.verdict, Verdict::Pass, "{}", problems(&short_wait));
+
+    let long_wait = run(1500);
+    assert_eq!(long_wait.verdict, Verdict::Fail);
+    let long_wait = allowing_outages(long_wait);
+    assert_eq!(long_wait.verdict, Verdict::Pass, "{}", problems(&long_wait));
 }

@@ -37,9 +37,7 @@ fn run_all(adapt: fn(String) -> String) {
             let cluster =
                 format!("[cluster]\nkafka-version = \"{version}\"\nbrokers = {observers}");
             let text = text.replace("controllers = 3", &format!("controllers = {voters}"));
-            // In Kafka 3.9, candidates that reach the maximum backoff retry in lockstep and keep
-            // splitting the vote (KAFKA-18345). The default maximum makes that very unlikely.
-            let text = if is_old { without_line(&text, "election.backoff.max.ms") } else { text };
+            let text = if is_old { with_default_backoff(&text) } else { text };
             let text = adapt(text.replace("[cluster]", &cluster));
             let run = run_source(&text, name, seed);
             assert_eq!(run.verdict, Verdict::Pass, "{name} seed {seed}: {}", problems(&run));
@@ -47,8 +45,24 @@ fn run_all(adapt: fn(String) -> String) {
     }
 }
 
-fn without_line(text: &str, key: &str) -> String {
-    text.split_inclusive('\n').filter(|line| !line.contains(key)).collect()
+/// In Kafka 3.9, candidates that reach the maximum backoff retry in lockstep and keep splitting the
+/// vote (KAFKA-18345). The default maximum makes that very unlikely.
+fn with_default_backoff(text: &str) -> String {
+    text.split_inclusive('\n').filter(|line| !line.contains("election.backoff.max.ms")).collect()
+}
+
+#[test]
+fn a_small_maximum_backoff_can_livelock_an_election_in_kafka_3() {
+    let text = include_str!("../corpus/raft-simulation/back-to-back-leader-failures.toml")
+        .replace("controllers = 3", "controllers = 4")
+        .replace("[cluster]", "[cluster]\nkafka-version = '3.9'\nbrokers = 2");
+    let seed = 1_799_056_690;
+
+    let livelock = run_source(&text, "small-backoff", seed);
+    assert!(problems(&livelock).contains("false at the deadline"), "{}", problems(&livelock));
+
+    let run = run_source(&with_default_backoff(&text), "default-backoff", seed);
+    assert_eq!(run.verdict, Verdict::Pass, "{}", problems(&run));
 }
 
 #[test]
