@@ -222,7 +222,7 @@ fn has_lost_records(run: &Value) -> bool {
 }
 
 fn may_have_lost(run: &Value) -> bool {
-    !impact(run, &["may_have_lost"]).is_empty()
+    !impact(run, &["may_have_lost"]).is_empty() || run["impact"]["had_log_gap"] == true
 }
 
 enum Window {

@@ -329,8 +329,14 @@ fn a_log_gap_that_kafka_would_keep_makes_the_run_inconclusive() {
     let tolerant = |expectation: &str| {
         run_source(&format!("{source}known-issues = ['*']\n{expectation}"), "test.toml", 1)
     };
-    assert_eq!(tolerant("").verdict, Verdict::Pass);
-    assert_verdict(&tolerant("no-data-loss = true"), Verdict::Inconclusive, "gap between segments");
+    let unclaimed = tolerant("");
+    assert_eq!(unclaimed.verdict, Verdict::Pass);
+    assert!(unclaimed.impact.unknown_loss_text().is_some());
+    // The list of outages has no entry for a consumer.
+    let consumer = "[[clients]]\nid = 'c'\nstart = '45s'\nconsume = { topic = 'orders' }";
+    for claim in ["no-data-loss = true", "max-outage = '60s'", consumer] {
+        assert_verdict(&tolerant(claim), Verdict::Inconclusive, "gap between segments");
+    }
     let counted = tolerant("finally = ['lost(orders) = 0']");
     assert_verdict(&counted, Verdict::Inconclusive, "lost(orders) is unknown");
 }

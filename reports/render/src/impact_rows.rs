@@ -490,7 +490,7 @@ fn records(run: &Run) -> Option<String> {
     let has_loss = !impact.lost.is_empty()
         || !impact.never_stored.is_empty()
         || !impact.lost_old_data.is_empty()
-        || !impact.may_have_lost.is_empty()
+        || impact.unknown_loss_text().is_some()
         || impact.lost_metadata;
     // Only the read-back finds a loss in remote storage.
     let mut reasons = run.inconclusive_reasons.iter();

@@ -51,6 +51,8 @@ pub struct Impact {
     /// Partitions that may have lost records: all of their replicas are on disks that lost power or
     /// were corrupted, and no broker has verified its copy since.
     pub may_have_lost: Vec<String>,
+    /// Whether a log had a gap between segments. Records that Kafka loses there are not counted.
+    pub had_log_gap: bool,
     /// Whether ZooKeeper or the KRaft quorum lost committed metadata because of disk loss.
     pub lost_metadata: bool,
     /// Whether a controller still has every committed metadata record. [`Self::lost_metadata`] is
@@ -194,8 +196,11 @@ impl Impact {
         Some(format!("pre-existing data lost in {}", first_names(&self.lost_old_data, 3)))
     }
 
-    /// [`Self::may_have_lost`] as a sentence; `None` if it is empty.
+    /// Why more records may have been lost than were counted; `None` if there is no such reason.
     pub fn unknown_loss_text(&self) -> Option<String> {
+        if self.had_log_gap {
+            return Some("records may have been lost in a gap between segments".to_owned());
+        }
         if self.may_have_lost.is_empty() {
             return None;
         }

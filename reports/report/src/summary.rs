@@ -50,6 +50,9 @@ impl Run {
         let mut lost: Vec<_> = impact.lost.iter().map(|loss| loss.topic.clone()).collect();
         lost.extend(impact.never_stored.keys().chain(&impact.lost_old_data).cloned());
         lost.extend(impact.may_have_lost.iter().map(|partition| format!("possibly {partition}")));
+        if impact.had_log_gap {
+            lost.push("possibly records in a gap between segments".to_owned());
+        }
         if impact.lost_metadata {
             lost.push("cluster metadata".to_owned());
         }

@@ -21,8 +21,6 @@ pub struct RecordActivity {
     pub has_program_groups: bool,
     /// Whether a program or a tool can reach a cluster that is not observed.
     pub has_unobserved_cluster: bool,
-    /// Whether a node has found a gap between the segments of a log.
-    pub has_log_gap: bool,
 }
 
 const UNOBSERVED_CLUSTER: &str = "the records of the other Kafka clusters are not observed; use \
@@ -100,10 +98,6 @@ fn evaluate_data_loss(
         }
         (None, None) if activity.has_unobserved_cluster => {
             results.add(kind, text, NotEvaluated, UNOBSERVED_CLUSTER);
-        }
-        (None, None) if activity.has_log_gap => {
-            let why = "a log had a gap between segments, where Kafka can lose records";
-            results.add(kind, text, NotEvaluated, why);
         }
         (None, None) if is_untested => {
             results.add(kind, text, NotEvaluated, "no client produced a record");

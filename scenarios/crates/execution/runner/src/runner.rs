@@ -1107,9 +1107,13 @@ impl<'w> Runner<'w> {
         }
 
         if let Some(text) = summary::truncation_at_gap(&self.deployment) {
-            // A run that tolerates all of Kafka's known bugs also tolerates this one. Its
-            // expectations about losses are not evaluated.
-            if self.plan.expectations.known == KnownIssue::ALL {
+            // From here on the run is not Kafka's, so it supports none of the user's claims. A run
+            // that has none and tolerates all of Kafka's known bugs also tolerates this one.
+            let has_claims = !expectations.is_empty()
+                || self.plan.forbids_unlisted_outages()
+                || self.plan.has_custom_clients()
+                || self.plan.application.is_some();
+            if self.plan.expectations.known == KnownIssue::ALL && !has_claims {
                 run.warnings.push(text);
             } else {
                 run.inconclusive_reasons.push(InconclusiveKind::NotSimulated.with(text));

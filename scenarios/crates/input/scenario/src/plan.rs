@@ -193,6 +193,20 @@ impl Plan {
         !self.guests.is_empty() || !self.java_clients.is_empty()
     }
 
+    /// Whether the scenario lists the outages that it allows, and does not allow all of them.
+    pub fn forbids_unlisted_outages(&self) -> bool {
+        let expectations = &self.expectations;
+        let is_unrestricted = |client: &Client| {
+            expectations.is_probe(&client.id)
+                || expectations.outages.iter().any(|outage| {
+                    outage.allows_anything()
+                        && outage.work == client.work.keyword()
+                        && outage.clients.contains(&client.id)
+                })
+        };
+        expectations.lists_outages && !self.clients.iter().all(is_unrestricted)
+    }
+
     /// All servers and brokers, without duplicates.
     pub fn cluster_nodes(&self) -> impl Iterator<Item = &String> {
         self.servers.iter().filter(|server| !self.brokers.contains(server)).chain(&self.brokers)

@@ -18,6 +18,13 @@ pub(super) struct ConfirmedCommits {
     marked: Vec<BatchKey>,
 }
 
+impl ConfirmedCommits {
+    /// Must be called when a committed log is truncated, because that can remove a marker.
+    pub(super) fn truncated(&mut self) {
+        self.unmarked.append(&mut self.marked);
+    }
+}
+
 impl KafkaState {
     pub(super) fn transactional_batch_acked(
         &mut self,
@@ -61,9 +68,7 @@ impl KafkaState {
     /// The topic and record count of each such batch. One that has left the log is counted as an
     /// ordinary loss instead.
     pub fn aborted_after_commit(&self) -> impl Iterator<Item = (&str, u64)> {
-        let ConfirmedCommits { unmarked, marked, .. } = &self.confirmed_commits;
-        let marked = if self.losses().is_empty() { &[] } else { marked.as_slice() };
-        unmarked.iter().chain(marked).filter_map(|batch| {
+        self.confirmed_commits.unmarked.iter().filter_map(|batch| {
             let partition = self.partition(batch.partition);
             let stored = partition.committed.containing(batch.base)?;
             if stored.crc != batch.crc

@@ -647,6 +647,7 @@ impl KafkaState {
                     reader.truncated(key, committed, &lost);
                 }
                 self.groups.truncated(key, committed);
+                self.confirmed_commits.truncated();
             }
             let now = self.moment();
             for client in &self.partitions[key.index()].clients {

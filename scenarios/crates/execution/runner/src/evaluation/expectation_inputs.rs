@@ -185,7 +185,6 @@ impl ExpectationTracker {
             has_acks_zero_program_records: !deployment.history.acks_zero_program_topics.is_empty(),
             has_program_groups: !deployment.history.program_groups.is_empty()
                 || !deployment.history.program_commit_groups.is_empty(),
-            has_log_gap: deployment.history.has_log_gap,
             has_unobserved_cluster: !deployment.foreign_nodes.is_empty()
                 && !deployment.java_programs.is_empty(),
         };

@@ -249,6 +249,7 @@ pub(crate) fn of(
     }
     impact.lost_old_data = lost.iter().map(ToString::to_string).collect();
 
+    impact.had_log_gap = history.has_log_gap;
     impact.lost_metadata = history.has_lost_metadata();
     impact.metadata_has_intact_copy = kafka.migration.is_none() && history.raft.has_intact_copy();
     for (_, partition) in kafka.active_partitions() {

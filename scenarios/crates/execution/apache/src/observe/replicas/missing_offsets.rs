@@ -1,8 +1,6 @@
 //! Finds offsets that are missing between the segments of a recovered log. The history describes a
 //! replica by its first and last offset, so the other invariants cannot see them.
 
-use std::collections::BTreeSet;
-
 use history::{JvmFailure, JvmSymptom, NodeEvent, RealEvent};
 use kafka_wire::id::{Offset, TopicPartition};
 use machine::DiskContents;
@@ -14,15 +12,22 @@ use crate::observe::observer::Observed;
 /// Follows the segments of one node, across its restarts.
 #[derive(Default)]
 pub struct MissingOffsets {
-    /// The base and end offsets of the segments after which Kafka itself may have left a gap.
-    before_intended_gaps: BTreeSet<(TopicPartition, Offset, Offset)>,
+    /// The gaps that Kafka itself has left.
+    intended: Vec<Gap>,
+}
+
+/// The offsets between two neighbouring segments.
+struct Gap {
+    partition: TopicPartition,
+    from: Offset,
+    to: Offset,
 }
 
 impl MissingOffsets {
     pub fn on_activity(&mut self, activity: &Activity, disk: &dyn DiskContents) {
-        self.before_intended_gaps.extend(match activity {
-            Activity::Created { path } => rolled_before_gap(path, disk),
-            Activity::Renamed { to, .. } => compacted(to, disk),
+        self.intended.extend(match activity {
+            Activity::Created { path } => skipped_by_roll(path, disk),
+            Activity::Renamed { from, to } if from.ends_with(".swap") => compacted(to, disk),
             _ => None,
         });
     }
@@ -42,7 +47,7 @@ impl MissingOffsets {
                 continue;
             };
             let (first, last) = (end.max(log_start).0, next_base.0 - 1);
-            if first > last || self.before_intended_gaps.contains(&(partition.clone(), base, end)) {
+            if first > last || self.is_intended(partition, end, next_base) {
                 continue;
             }
             let message = format!(
@@ -55,29 +60,35 @@ impl MissingOffsets {
             return cx.emit(NodeEvent::Real(RealEvent::Failed(failure.into())));
         }
     }
+
+    fn is_intended(&self, partition: &TopicPartition, from: Offset, to: Offset) -> bool {
+        let mut gaps = self.intended.iter().filter(|gap| gap.partition == *partition);
+        gaps.any(|gap| gap.from == from && to <= gap.to)
+    }
 }
 
-/// The predecessor of a new segment, if the roll skips offsets. A follower does that when it copies
-/// a compacted log.
-fn rolled_before_gap(
-    new_path: &str,
-    disk: &dyn DiskContents,
-) -> Option<(TopicPartition, Offset, Offset)> {
+/// The gap before a new segment. A follower skips offsets when it copies a compacted log.
+fn skipped_by_roll(new_path: &str, disk: &dyn DiskContents) -> Option<Gap> {
     let (dir, name) = new_path.rsplit_once('/')?;
     let new_base = files::segment_base(name)?;
     let base = files::segments(disk, dir).into_iter().rfind(|base| *base < new_base)?;
-    let end = segment_end(&files::segment_path(dir, base), base, disk)?;
-    if end >= new_base {
-        return None;
-    }
-    Some((partition_of(dir)?, base, end))
+    gap_between(dir, base, new_base, disk)
 }
 
-/// The segment that the cleaner has completed, if `path` is its swap file.
-fn compacted(path: &str, disk: &dyn DiskContents) -> Option<(TopicPartition, Offset, Offset)> {
-    let (dir, name) = path.strip_suffix(".swap")?.rsplit_once('/')?;
+/// The gap after a segment that the cleaner has swapped in. The segments that it replaces are gone.
+fn compacted(path: &str, disk: &dyn DiskContents) -> Option<Gap> {
+    let (dir, name) = path.rsplit_once('/')?;
     let base = files::segment_base(name)?;
-    Some((partition_of(dir)?, base, segment_end(path, base, disk)?))
+    let next_base = files::segments(disk, dir).into_iter().find(|next| *next > base)?;
+    gap_between(dir, base, next_base, disk)
+}
+
+fn gap_between(dir: &str, base: Offset, next_base: Offset, disk: &dyn DiskContents) -> Option<Gap> {
+    let end = segment_end(&files::segment_path(dir, base), base, disk)?;
+    if end >= next_base {
+        return None;
+    }
+    Some(Gap { partition: partition_of(dir)?, from: end, to: next_base })
 }
 
 /// Parses a path that ends in `TOPIC-N` or `TOPIC-N.ID-future`.
@@ -97,4 +108,24 @@ fn segment_end(path: &str, base: Offset, disk: &dyn DiskContents) -> Option<Offs
         return None;
     }
     Some(headers.last().map_or(base, |last| last.next_offset()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::observe::test_node::Files;
+
+    #[test]
+    fn a_gap_from_compaction_does_not_excuse_a_wider_one() {
+        let cleaned = "/kafka/t-0/00000000000000000000.log";
+        let next = "/kafka/t-0/00000000000000000010.log";
+        let disk = Files([(cleaned, Vec::new()), (next, Vec::new())].into());
+        let swap = Activity::Renamed { from: format!("{cleaned}.swap"), to: cleaned.into() };
+        let mut missing = MissingOffsets::default();
+        missing.on_activity(&swap, &disk);
+
+        let partition = TopicPartition::new("t", 0);
+        assert!(missing.is_intended(&partition, Offset(0), Offset(10)));
+        assert!(!missing.is_intended(&partition, Offset(0), Offset(20)));
+    }
 }
