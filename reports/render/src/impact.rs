@@ -13,6 +13,7 @@ pub struct ImpactDigest {
     lost: Vec<RecordLoss>,
     lost_old_data: bool,
     lost_metadata: bool,
+    had_log_gap: bool,
     has_outage: bool,
     has_lasting_outage: bool,
     duplicated: u64,
@@ -26,6 +27,7 @@ impl From<&Impact> for ImpactDigest {
             lost: impact.data_losses().cloned().collect(),
             lost_old_data: !impact.lost_old_data.is_empty(),
             lost_metadata: impact.lost_metadata,
+            had_log_gap: impact.had_log_gap,
             has_outage: !impact.outages.is_empty(),
             has_lasting_outage: impact.has_lasting_outage(),
             duplicated: impact.duplicated,
@@ -72,6 +74,7 @@ impl std::fmt::Display for SeedCount {
 pub(crate) struct ImpactCounts {
     data_loss: SeedCount,
     metadata_loss: SeedCount,
+    log_gap: SeedCount,
     outage: SeedCount,
     lasting_outage: SeedCount,
     duplicated: SeedCount,
@@ -86,6 +89,7 @@ impl ImpactCounts {
     pub fn add(&mut self, seed: u64, impact: &ImpactDigest) {
         self.data_loss.add_if(seed, !impact.lost.is_empty() || impact.lost_old_data);
         self.metadata_loss.add_if(seed, impact.lost_metadata);
+        self.log_gap.add_if(seed, impact.had_log_gap);
         self.outage.add_if(seed, impact.has_outage);
         self.lasting_outage.add_if(seed, impact.has_lasting_outage);
         self.duplicated.add_if(seed, impact.duplicated > 0);
@@ -119,6 +123,7 @@ impl ImpactCounts {
 
         for (count, what) in [
             (&self.metadata_loss, "lost committed metadata"),
+            (&self.log_gap, "had a gap between segments, where Kafka can lose records"),
             (&self.outage, "had an outage"),
             (&self.lasting_outage, "ended during an outage"),
             (&self.skipped, "had a consumer that skipped records"),
@@ -160,5 +165,20 @@ impl ImpactCounts {
             );
         }
         json!({ "runs": self, "losses": losses })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn runs_with_a_gap_between_segments_are_counted() {
+        let mut impact = Impact::default();
+        impact.had_log_gap = true;
+        let mut counts = ImpactCounts::default();
+        counts.add(7, &ImpactDigest::from(&impact));
+        let line = "1 run had a gap between segments, where Kafka can lose records (first: seed 7)";
+        assert_eq!(counts.lines(), [line]);
     }
 }

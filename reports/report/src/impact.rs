@@ -198,11 +198,9 @@ impl Impact {
 
     /// Why more records may have been lost than were counted; `None` if there is no such reason.
     pub fn unknown_loss_text(&self) -> Option<String> {
-        if self.had_log_gap {
-            return Some("records may have been lost in a gap between segments".to_owned());
-        }
         if self.may_have_lost.is_empty() {
-            return None;
+            let text = "records may have been lost in a gap between segments";
+            return self.had_log_gap.then(|| text.to_owned());
         }
         let partitions = first_names(&self.may_have_lost, 3);
         Some(format!(

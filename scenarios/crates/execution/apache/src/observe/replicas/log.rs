@@ -24,6 +24,8 @@ pub struct Log {
     pub high_watermark: Offset,
     /// Whether Kafka has logged a high watermark, as it does before the replica's first role.
     pub is_traced: bool,
+    /// The transaction markers that the replica has appended as the leader, and not yet committed.
+    pub pending_markers: Vec<Offset>,
     /// The start of a batch that is not completely written yet.
     partial_batch: Bytes,
     /// A truncation that Kafka has announced, but that has not reached the files yet.
@@ -47,6 +49,7 @@ impl Log {
             end: Offset::ZERO,
             high_watermark: Offset::ZERO,
             is_traced: false,
+            pending_markers: Vec::new(),
             partial_batch: Bytes::new(),
             truncation: None,
             producers: BTreeSet::new(),
@@ -128,6 +131,9 @@ impl Log {
                 });
                 if as_leader && header.is_transactional() {
                     let marker = EndTransactionMarker::read(&header, &bytes);
+                    if marker.is_some() {
+                        self.pending_markers.push(base);
+                    }
                     cx.emit(BrokerEvent::TransactionalAppend {
                         partition: partition.clone(),
                         base,

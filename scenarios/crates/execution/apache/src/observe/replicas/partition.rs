@@ -7,6 +7,7 @@ use broker::config::TopicConfig;
 use broker::event::BrokerEvent;
 use cluster::Version;
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, Uuid};
+use kafka_wire::topic_names::is_internal;
 use machine::{Duration, Instant};
 
 use super::log::Log;
@@ -110,6 +111,7 @@ impl Partition {
         cx: &mut Observed<'_>,
     ) -> Option<()> {
         self.is_leader = false;
+        self.log.pending_markers.clear();
         self.epoch = epoch;
         let leader = value_after(text, "Current leader is ").map(BrokerId);
         cx.emit(BrokerEvent::BecameFollower {
@@ -176,13 +178,24 @@ impl Partition {
         cx.emit(BrokerEvent::ProduceAcknowledged { partition, epoch, base, last, acks, in_sync });
     }
 
-    /// A coordinator's writes are acknowledged inside the process when they are committed, which
-    /// cannot be observed. The history reports the loss of acknowledged records only, so this
-    /// infers the acknowledgement of the records that were committed from offset `from` onwards.
-    pub fn coordinator_writes_committed(&self, from: Offset, cx: &mut Observed<'_>) {
+    /// A coordinator's writes are acknowledged when they are committed, and no response has their
+    /// offsets. The history reports the loss of acknowledged records only, so this infers the
+    /// acknowledgement of those that were committed from offset `from` onwards: every record of an
+    /// internal topic, and the transaction markers of any other.
+    pub fn coordinator_writes_committed(&mut self, from: Offset, cx: &mut Observed<'_>) {
+        let end = self.log.high_watermark;
+        let markers = Vec::from_iter(self.log.pending_markers.extract_if(.., |at| *at < end));
+        if !self.has_min_isr() {
+            return;
+        }
+
         let base = from.max(self.epoch_start);
-        if base < self.log.high_watermark && self.has_min_isr() {
-            self.acknowledged(base, Offset(self.log.high_watermark.0 - 1), ACKS_ALL, cx);
+        if !is_internal(&self.log.partition.topic) {
+            for marker in markers {
+                self.acknowledged(marker, marker, ACKS_ALL, cx);
+            }
+        } else if base < end {
+            self.acknowledged(base, Offset(end.0 - 1), ACKS_ALL, cx);
         }
     }
 

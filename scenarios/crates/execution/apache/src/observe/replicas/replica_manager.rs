@@ -11,7 +11,6 @@ use kafka_wire::id::{ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid}
 use kafka_wire::messages::LeaderAndIsrRequest;
 use kafka_wire::produce::{ProduceRequest, ProduceResponse};
 use kafka_wire::record_batch::RecordBatchHeader;
-use kafka_wire::topic_names::is_internal;
 use kafka_wire::{Api, Request, Response, error};
 use machine::{DiskContents, parent_dir};
 use process::Activity;
@@ -282,7 +281,7 @@ impl ReplicaManager {
         }
         let before = partition.log.high_watermark;
         partition.log.on_log_message(text, partition.is_leader, cx)?;
-        if partition.is_leader && is_internal(&name.topic) {
+        if partition.is_leader {
             partition.coordinator_writes_committed(before, cx);
         }
         Some(())
