@@ -24,8 +24,9 @@ pub struct Log {
     pub high_watermark: Offset,
     /// Whether Kafka has logged a high watermark, as it does before the replica's first role.
     pub is_traced: bool,
-    /// The transaction markers that the replica has appended as the leader, and not yet committed.
-    pub pending_markers: Vec<Offset>,
+    /// The producer ID and offset of each transaction marker that the replica has appended as the
+    /// leader, and not yet committed.
+    pub pending_markers: Vec<(i64, Offset)>,
     /// The start of a batch that is not completely written yet.
     partial_batch: Bytes,
     /// A truncation that Kafka has announced, but that has not reached the files yet.
@@ -132,7 +133,7 @@ impl Log {
                 if as_leader && header.is_transactional() {
                     let marker = EndTransactionMarker::read(&header, &bytes);
                     if marker.is_some() {
-                        self.pending_markers.push(base);
+                        self.pending_markers.push((header.producer_id, base));
                     }
                     cx.emit(BrokerEvent::TransactionalAppend {
                         partition: partition.clone(),

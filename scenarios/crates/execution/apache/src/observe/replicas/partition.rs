@@ -16,6 +16,8 @@ use crate::observe::text::{brokers_after, value_after};
 
 /// Earlier leaders write the ISR to ZooKeeper while they hold the partition's lock (KIP-497).
 const ALTER_PARTITION_SINCE: Version = Version::exact([2, 7, 0]);
+/// Earlier leaders also commit records with too few in-sync replicas (KAFKA-15583).
+const COMMIT_NEEDS_MIN_ISR_SINCE: Version = Version::exact([3, 7, 0]);
 /// How long a partition is blocked before this is reported, as in the model.
 const BLOCKED_REPORT_DELAY: Duration = Duration::from_secs(1);
 const ACKS_ALL: i16 = -1;
@@ -35,6 +37,9 @@ pub struct Partition {
     pub is_leader: bool,
     /// The last fetch offset of each follower in this epoch.
     followers: BTreeMap<BrokerId, Offset>,
+    /// The last transaction marker that was committed for each producer ID, until it is
+    /// acknowledged. It replaces any marker whose request failed.
+    committed_markers: BTreeMap<i64, Offset>,
     /// The high watermark and the log end offset when a follower outside the ISR was last awaited.
     awaited_at: Option<(Offset, Offset)>,
     /// The epoch and the log end offset of the last truncation that had no effect.
@@ -57,6 +62,7 @@ impl Partition {
             config: Arc::default(),
             is_leader: false,
             followers: BTreeMap::new(),
+            committed_markers: BTreeMap::new(),
             awaited_at: None,
             ineffective_truncation: None,
             epoch: LeaderEpoch::UNKNOWN,
@@ -178,24 +184,25 @@ impl Partition {
         cx.emit(BrokerEvent::ProduceAcknowledged { partition, epoch, base, last, acks, in_sync });
     }
 
-    /// A coordinator's writes are acknowledged when they are committed, and no response has their
-    /// offsets. The history reports the loss of acknowledged records only, so this infers the
-    /// acknowledgement of those that were committed from offset `from` onwards: every record of an
-    /// internal topic, and the transaction markers of any other.
-    pub fn coordinator_writes_committed(&mut self, from: Offset, cx: &mut Observed<'_>) {
+    /// Called when the leader may have committed the records from offset `from` onwards.
+    pub fn committed(&mut self, from: Offset, cx: &mut Observed<'_>) {
         let end = self.log.high_watermark;
-        let markers = Vec::from_iter(self.log.pending_markers.extract_if(.., |at| *at < end));
-        if !self.has_min_isr() {
-            return;
-        }
+        let markers = self.log.pending_markers.extract_if(.., |(_, offset)| *offset < end);
+        self.committed_markers.extend(markers);
 
+        // A coordinator's own writes are acknowledged inside the process, which cannot be observed.
+        // The history reports the loss of acknowledged records only, so this infers it.
         let base = from.max(self.epoch_start);
-        if !is_internal(&self.log.partition.topic) {
-            for marker in markers {
-                self.acknowledged(marker, marker, ACKS_ALL, cx);
-            }
-        } else if base < end {
+        let has_min_isr = cx.version >= COMMIT_NEEDS_MIN_ISR_SINCE || self.has_min_isr();
+        if is_internal(&self.log.partition.topic) && base < end && has_min_isr {
             self.acknowledged(base, Offset(end.0 - 1), ACKS_ALL, cx);
+        }
+    }
+
+    /// Called for a successful WriteTxnMarkers response, which has no offset.
+    pub fn marker_acknowledged(&mut self, producer_id: i64, cx: &mut Observed<'_>) {
+        if let Some(offset) = self.committed_markers.remove(&producer_id) {
+            self.acknowledged(offset, offset, ACKS_ALL, cx);
         }
     }
 

@@ -8,7 +8,7 @@ use broker::config::KafkaConfig;
 use broker::event::{BrokerEvent, CheckpointKind};
 use cluster::{LogDirs, Version};
 use kafka_wire::id::{ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid};
-use kafka_wire::messages::LeaderAndIsrRequest;
+use kafka_wire::messages::{LeaderAndIsrRequest, WriteTxnMarkersResponse};
 use kafka_wire::produce::{ProduceRequest, ProduceResponse};
 use kafka_wire::record_batch::RecordBatchHeader;
 use kafka_wire::{Api, Request, Response, error};
@@ -282,7 +282,7 @@ impl ReplicaManager {
         let before = partition.log.high_watermark;
         partition.log.on_log_message(text, partition.is_leader, cx)?;
         if partition.is_leader {
-            partition.coordinator_writes_committed(before, cx);
+            partition.committed(before, cx);
         }
         Some(())
     }
@@ -373,6 +373,10 @@ impl ReplicaManager {
                 let Response::Produce(response) = message.response()? else { return None };
                 self.produce_answered(request, response, cx)?;
             }
+            Some(Api::WriteTxnMarkers) if is_response => {
+                let Response::WriteTxnMarkers(response) = message.response()? else { return None };
+                self.markers_answered(response, cx);
+            }
             Some(Api::Fetch) if is_response && self.config.selects_replicas_by_rack => {
                 let Some(Response::Fetch(response)) = message.response() else { return Some(()) };
                 for data in response.partitions.iter() {
@@ -423,6 +427,19 @@ impl ReplicaManager {
             }
         }
         Some(())
+    }
+
+    fn markers_answered(&mut self, response: &WriteTxnMarkersResponse, cx: &mut Observed<'_>) {
+        for marker in &response.markers {
+            for topic in &marker.topics {
+                for ack in topic.partitions.iter().filter(|ack| ack.error_code == error::NONE) {
+                    let name = TopicPartition::new(topic.name.as_str(), ack.partition_index);
+                    if let Some(partition) = self.partitions.get_mut(&name) {
+                        partition.marker_acknowledged(marker.producer_id.0, cx);
+                    }
+                }
+            }
+        }
     }
 
     fn name_of(&self, topic: &str, id: Uuid, partition: i32) -> Option<TopicPartition> {
