@@ -10,7 +10,7 @@
 //! - `timeout.ms` has passed: REQUEST_TIMED_OUT. The records may still be committed.
 
 use bytes::Bytes;
-use kafka_wire::id::{Offset, Uuid};
+use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition, Uuid};
 use kafka_wire::messages::TopicName;
 use kafka_wire::produce::{
     PartitionProduceData, PartitionProduceResponse, ProduceErrorDetails, ProduceRequest,
@@ -206,11 +206,14 @@ impl DelayedProduce {
         for status in &self.partitions {
             let is_acknowledged = status.error == error::NONE;
             let partition = status.index.and_then(|index| partitions.get(index));
-            if is_acknowledged && let Some(partition) = partition {
-                let in_sync = partition.leader().map_or(0, |leader| leader.isr.len());
+            if is_acknowledged {
+                // The replica may have been deleted while the response waited for another one.
+                let deleted = || TopicPartition::new(status.topic.as_str(), status.partition);
+                let leader = partition.and_then(|partition| partition.leader());
+                let in_sync = leader.map_or(0, |leader| leader.isr.len());
                 cx.emit(BrokerEvent::ProduceAcknowledged {
-                    partition: partition.id.clone(),
-                    epoch: partition.leader_epoch(),
+                    partition: partition.map_or_else(deleted, |partition| partition.id.clone()),
+                    epoch: partition.map_or(LeaderEpoch::UNKNOWN, |known| known.leader_epoch()),
                     base: status.base_offset,
                     last: status.last_offset,
                     acks: self.acks,

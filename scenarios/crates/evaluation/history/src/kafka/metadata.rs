@@ -153,7 +153,12 @@ impl KafkaState {
         self.topology_version += 1;
         for (number, replicas) in &now {
             let key = self.key_or_insert(&TopicPartition::new(topic, *number));
-            self.partitions[key.index()].assigned_replicas.clone_from(replicas);
+            let partition = &mut self.partitions[key.index()];
+            if partition.assigned_replicas.is_empty() || replicas.len() < partition.fewest_replicas
+            {
+                partition.fewest_replicas = replicas.len();
+            }
+            partition.assigned_replicas.clone_from(replicas);
         }
         let topic: Arc<str> = topic.into();
         let now = Arc::new(now);

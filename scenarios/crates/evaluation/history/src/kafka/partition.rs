@@ -34,6 +34,8 @@ pub struct ObservedPartition {
     pub last_known_elr: Vec<BrokerKey>,
     /// The assigned replicas. The first is the preferred leader.
     pub assigned_replicas: Vec<BrokerId>,
+    /// The fewest assigned replicas that a leader may know of, because it learns of changes late.
+    pub(super) fewest_replicas: usize,
     /// The target replicas of the latest reassignment.
     pub reassignment_target: Option<Arc<[BrokerId]>>,
     /// The broker that is the leader both in its own view and in ZooKeeper, in the same epoch.
@@ -158,6 +160,8 @@ pub struct ObservedReplica {
     pub gaps_before_epochs: Vec<Range<Offset>>,
     /// The batches removed by the last truncation in this incarnation.
     truncated: Vec<BatchInfo>,
+    /// The log of the last replica that this broker deleted, until it leads the partition again.
+    pub(super) deleted_log: Batches,
     compared: ComparisonCursor,
     is_divergence_reported: bool,
 }
@@ -192,6 +196,7 @@ impl ObservedPartition {
             elr: Vec::new(),
             last_known_elr: Vec::new(),
             assigned_replicas: Vec::new(),
+            fewest_replicas: 0,
             reassignment_target: None,
             confirmed_leader: None,
             isr_shrinks: 0,
@@ -347,6 +352,9 @@ impl ObservedPartition {
             }
         }
         self.highest_epoch = self.highest_epoch.max(now.leader_epoch);
+        // Only a leader that knows of a replica adds it to the ISR.
+        self.fewest_replicas =
+            self.fewest_replicas.max(now.isr.len()).min(self.assigned_replicas.len());
 
         if was.as_ref().is_some_and(|was| was.leader_epoch < now.leader_epoch) {
             if let Some(leader) = leader {
@@ -520,6 +528,44 @@ impl ObservedPartition {
         self.batches_lost(lost, false)
     }
 
+    /// Returns the role that the replica had.
+    pub(super) fn replica_deleted(&mut self, broker: BrokerKey) -> ReplicaRole {
+        let replica = self.replica_mut(broker);
+        let was = std::mem::take(replica);
+        replica.deleted_log = was.log;
+        was.role
+    }
+
+    /// Whether the broker has deleted the replica that had this offset.
+    pub(super) fn is_deleted_on(&self, broker: BrokerKey, offset: Offset) -> bool {
+        let Some(replica) = self.replica(broker) else { return true };
+        replica.deleted_log.containing(offset).is_some() && replica.log.containing(offset).is_none()
+    }
+
+    /// Called when a response that waited for another partition acknowledges records of a replica
+    /// that was deleted meanwhile. Returns those that had been committed, and are already lost.
+    pub(super) fn late_ack_sent(
+        &mut self,
+        broker: BrokerKey,
+        base: Offset,
+        last: Offset,
+        level: AckLevel,
+    ) -> Vec<LostBatch> {
+        let Some(replica) = self.replicas.get(broker.index()) else { return Vec::new() };
+        let log = &replica.deleted_log;
+        let batches = log.from_index(log.index_of(base)).iter();
+        let mut lost = Vec::new();
+        for batch in batches.take_while(|batch| batch.base_offset <= last) {
+            if !self.committed.mark_acked(batch, level)
+                && level.is_all()
+                && !self.committed_before_deletion.has_records(batch)
+            {
+                lost.push(BatchInfo { acked: level, ..*batch });
+            }
+        }
+        self.batches_lost(lost, false)
+    }
+
     /// Called when a leader acknowledges records.
     pub(super) fn ack_sent(
         &mut self,
@@ -530,9 +576,7 @@ impl ObservedPartition {
     ) -> AckedRecords {
         let other_leader = self.confirmed_leader.filter(|leader| *leader != broker);
         let leader = other_leader.unwrap_or(broker);
-        let Some(replica) = self.replicas.get(broker.index()) else {
-            return AckedRecords { is_in_log: true, lost: Vec::new(), leader: broker };
-        };
+        let replica = &self.replicas[broker.index()];
 
         if !level.is_all() && replica.role != ReplicaRole::Leading {
             // The response was delayed by another partition's flush, and the broker has since

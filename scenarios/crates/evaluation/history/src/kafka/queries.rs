@@ -188,12 +188,12 @@ impl KafkaState {
         self.min_insync_replicas_or(topic, self.limits.min_insync_replicas.1)
     }
 
-    /// Like [`Self::effective_min_isr`], but uses the lowest default if the brokers' defaults
-    /// differ.
+    /// Like [`Self::effective_min_isr`], but the lowest value that a leader may use: the brokers'
+    /// defaults can differ, and it may not know of new replicas yet.
     pub fn lowest_min_isr(&self, partition: &ObservedPartition) -> usize {
         let (lowest, highest) = self.limits.min_insync_replicas;
         let configured = self.min_insync_replicas_or(&partition.name.topic, lowest.min(highest));
-        self.cap_min_isr(configured, partition)
+        self.cap_min_isr(configured, partition.fewest_replicas)
     }
 
     fn min_insync_replicas_or(&self, topic: &str, default: u32) -> usize {
@@ -205,15 +205,12 @@ impl KafkaState {
 
     /// The number of in-sync replicas that a partition needs for acks=all.
     pub fn effective_min_isr(&self, partition: &ObservedPartition) -> usize {
-        self.cap_min_isr(self.min_insync_replicas(&partition.name.topic), partition)
+        let configured = self.min_insync_replicas(&partition.name.topic);
+        self.cap_min_isr(configured, partition.assigned_replicas.len())
     }
 
-    fn cap_min_isr(&self, configured: usize, partition: &ObservedPartition) -> usize {
-        if self.limits.is_min_isr_capped {
-            configured.min(partition.assigned_replicas.len())
-        } else {
-            configured
-        }
+    fn cap_min_isr(&self, configured: usize, replicas: usize) -> usize {
+        if self.limits.is_min_isr_capped { configured.min(replicas) } else { configured }
     }
 
     /// Whether records are flushed on all in-sync replicas before they are acknowledged with

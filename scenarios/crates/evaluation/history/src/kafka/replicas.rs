@@ -3,7 +3,7 @@
 use broker::event::BrokerEvent;
 use kafka_wire::id::{LeaderEpoch, Offset};
 
-use super::batches::{AckLevel, BatchInfo};
+use super::batches::{AckLevel, BatchInfo, Batches};
 use super::partition::AckedRecords;
 use super::{BrokerKey, KafkaState, ReplicaKey, ReplicaRole, RoleChange, StateChange};
 
@@ -52,6 +52,12 @@ impl KafkaState {
                 let last = *last;
                 let level = AckLevel::from_acks(*acks, *in_sync);
                 let partition = &mut self.partitions[at.partition.index()];
+                if partition.is_deleted_on(by, base) {
+                    let leader = partition.confirmed_leader.unwrap_or(by);
+                    let lost = partition.late_ack_sent(by, base, last, level);
+                    return self.record_losses(at.partition, leader, lost);
+                }
+
                 let AckedRecords { is_in_log, lost, leader } =
                     partition.ack_sent(by, base, last, level);
                 self.record_losses(at.partition, leader, lost);
@@ -128,7 +134,7 @@ impl KafkaState {
             BrokerEvent::ReplicaStopped { partition, deleted: true } => {
                 let at = self.replica_key(by, partition);
                 self.topology_version += 1;
-                if std::mem::take(self.replica_mut(at)).role != ReplicaRole::None {
+                if self.partitions[at.partition.index()].replica_deleted(by) != ReplicaRole::None {
                     self.changes.push(StateChange::ReplicaDeleted(at));
                 }
                 self.retired.replicas.retain(|(on, _), key| (*on, *key) != (by, at.partition));
@@ -214,6 +220,9 @@ impl KafkaState {
         replica.epoch = previous_epoch.max(epoch);
         replica.isr_update_pending = false;
         let is_leader = role == ReplicaRole::Leading;
+        if is_leader {
+            replica.deleted_log = Batches::default();
+        }
         let change = RoleChange { is_leader, epoch, previous_epoch, high_watermark, topic_exists };
         self.changes.push(StateChange::RoleChanged(at, change));
         self.update_confirmed_leader(at.partition);

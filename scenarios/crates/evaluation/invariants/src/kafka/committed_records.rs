@@ -602,7 +602,8 @@ declare_invariant! {
     ///
     /// A leader is skipped if it may not have received a change to the setting yet. It is also
     /// skipped if it is adding the missing replica to the ISR and that replica has the batch,
-    /// because Kafka counts such a replica (`Partition.checkEnoughReplicasReachOffset`).
+    /// because Kafka counts such a replica (`Partition.checkEnoughReplicasReachOffset`). Kafka 3.7
+    /// and later cap the setting at the replica count. A new replica counts once the ISR has grown.
     MinInSyncReplicas {
         name: "min-insync-replicas",
         rule: "acks=all requires at least `min.insync.replicas` in-sync replicas.",

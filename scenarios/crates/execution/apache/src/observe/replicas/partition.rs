@@ -7,7 +7,6 @@ use broker::config::TopicConfig;
 use broker::event::BrokerEvent;
 use cluster::Version;
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, Uuid};
-use kafka_wire::topic_names::is_internal;
 use machine::{Duration, Instant};
 
 use super::log::Log;
@@ -20,7 +19,7 @@ const ALTER_PARTITION_SINCE: Version = Version::exact([2, 7, 0]);
 const COMMIT_NEEDS_MIN_ISR_SINCE: Version = Version::exact([3, 7, 0]);
 /// How long a partition is blocked before this is reported, as in the model.
 const BLOCKED_REPORT_DELAY: Duration = Duration::from_secs(1);
-const ACKS_ALL: i16 = -1;
+pub const ACKS_ALL: i16 = -1;
 
 /// A partition's state in a LeaderAndIsr request. Old releases do not log all of it.
 pub struct RequestedState {
@@ -37,9 +36,6 @@ pub struct Partition {
     pub is_leader: bool,
     /// The last fetch offset of each follower in this epoch.
     followers: BTreeMap<BrokerId, Offset>,
-    /// The last transaction marker that was committed for each producer ID, until it is
-    /// acknowledged. It replaces any marker whose request failed.
-    committed_markers: BTreeMap<i64, Offset>,
     /// The high watermark and the log end offset when a follower outside the ISR was last awaited.
     awaited_at: Option<(Offset, Offset)>,
     /// The epoch and the log end offset of the last truncation that had no effect.
@@ -62,7 +58,6 @@ impl Partition {
             config: Arc::default(),
             is_leader: false,
             followers: BTreeMap::new(),
-            committed_markers: BTreeMap::new(),
             awaited_at: None,
             ineffective_truncation: None,
             epoch: LeaderEpoch::UNKNOWN,
@@ -184,25 +179,14 @@ impl Partition {
         cx.emit(BrokerEvent::ProduceAcknowledged { partition, epoch, base, last, acks, in_sync });
     }
 
-    /// Called when the leader may have committed the records from offset `from` onwards.
-    pub fn committed(&mut self, from: Offset, cx: &mut Observed<'_>) {
-        let end = self.log.high_watermark;
-        let markers = self.log.pending_markers.extract_if(.., |(_, offset)| *offset < end);
-        self.committed_markers.extend(markers);
-
-        // A coordinator's own writes are acknowledged inside the process, which cannot be observed.
-        // The history reports the loss of acknowledged records only, so this infers it.
+    /// A coordinator's own writes are acknowledged inside the process, which cannot be observed.
+    /// The history reports the loss of acknowledged records only, so this infers the
+    /// acknowledgement of the records that were committed from offset `from` onwards.
+    pub fn coordinator_writes_committed(&self, from: Offset, cx: &mut Observed<'_>) {
         let base = from.max(self.epoch_start);
         let has_min_isr = cx.version >= COMMIT_NEEDS_MIN_ISR_SINCE || self.has_min_isr();
-        if is_internal(&self.log.partition.topic) && base < end && has_min_isr {
-            self.acknowledged(base, Offset(end.0 - 1), ACKS_ALL, cx);
-        }
-    }
-
-    /// Called for a successful WriteTxnMarkers response, which has no offset.
-    pub fn marker_acknowledged(&mut self, producer_id: i64, cx: &mut Observed<'_>) {
-        if let Some(offset) = self.committed_markers.remove(&producer_id) {
-            self.acknowledged(offset, offset, ACKS_ALL, cx);
+        if base < self.log.high_watermark && has_min_isr {
+            self.acknowledged(base, Offset(self.log.high_watermark.0 - 1), ACKS_ALL, cx);
         }
     }
 

@@ -11,6 +11,7 @@ use kafka_wire::id::{ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid}
 use kafka_wire::messages::{LeaderAndIsrRequest, WriteTxnMarkersResponse};
 use kafka_wire::produce::{ProduceRequest, ProduceResponse};
 use kafka_wire::record_batch::RecordBatchHeader;
+use kafka_wire::topic_names::is_internal;
 use kafka_wire::{Api, Request, Response, error};
 use machine::{DiskContents, parent_dir};
 use process::Activity;
@@ -20,7 +21,7 @@ use super::configs::LoggedConfigs;
 use super::files;
 use super::loader::LogLoader;
 use super::log::Log;
-use super::partition::{Partition, RequestedState};
+use super::partition::{ACKS_ALL, Partition, RequestedState};
 use crate::observe::log_line::LogLine;
 use crate::observe::observer::{Observed, log_dirs};
 use crate::observe::text::{split_context, value_after};
@@ -35,6 +36,9 @@ pub struct ReplicaManager {
     /// `None` once the logs are loaded.
     loader: Option<LogLoader>,
     partitions: BTreeMap<TopicPartition, Partition>,
+    /// The last transaction marker that was committed for each producer ID, until it is
+    /// acknowledged. It replaces any marker whose request failed.
+    committed_markers: BTreeMap<(TopicPartition, i64), Offset>,
     requested_states: BTreeMap<(TopicPartition, LeaderEpoch), RequestedState>,
     topic_ids: BTreeMap<Arc<str>, Uuid>,
     configs: LoggedConfigs,
@@ -54,6 +58,7 @@ impl ReplicaManager {
             dirs,
             config,
             partitions: BTreeMap::new(),
+            committed_markers: BTreeMap::new(),
             requested_states: BTreeMap::new(),
             topic_ids: BTreeMap::new(),
             configs,
@@ -281,8 +286,12 @@ impl ReplicaManager {
         }
         let before = partition.log.high_watermark;
         partition.log.on_log_message(text, partition.is_leader, cx)?;
-        if partition.is_leader {
-            partition.committed(before, cx);
+        if partition.is_leader && is_internal(&name.topic) {
+            partition.coordinator_writes_committed(before, cx);
+        }
+        let Log { pending_markers, high_watermark, .. } = &mut partition.log;
+        for (producer_id, offset) in pending_markers.extract_if(.., |(_, at)| at < high_watermark) {
+            self.committed_markers.insert((name.clone(), producer_id), offset);
         }
         Some(())
     }
@@ -421,10 +430,7 @@ impl ReplicaManager {
             let mut header = RecordBatchHeader::read(&sent.records).ok()?;
             header.base_offset = ack.base_offset;
             let name = self.name_of(&ack.topic, ack.topic_id, ack.partition)?;
-            // The replica may have been deleted while the response waited for another partition.
-            if let Some(partition) = self.partitions.get(&name) {
-                partition.acknowledged(ack.base_offset, header.last_offset(), request.acks, cx);
-            }
+            self.acknowledged(name, ack.base_offset, header.last_offset(), request.acks, cx);
         }
         Some(())
     }
@@ -434,12 +440,36 @@ impl ReplicaManager {
             for topic in &marker.topics {
                 for ack in topic.partitions.iter().filter(|ack| ack.error_code == error::NONE) {
                     let name = TopicPartition::new(topic.name.as_str(), ack.partition_index);
-                    if let Some(partition) = self.partitions.get_mut(&name) {
-                        partition.marker_acknowledged(marker.producer_id.0, cx);
+                    let key = (name, marker.producer_id.0);
+                    if let Some(((name, _), offset)) = self.committed_markers.remove_entry(&key) {
+                        self.acknowledged(name, offset, offset, ACKS_ALL, cx);
                     }
                 }
             }
         }
+    }
+
+    fn acknowledged(
+        &self,
+        partition: TopicPartition,
+        base: Offset,
+        last: Offset,
+        acks: i16,
+        cx: &mut Observed<'_>,
+    ) {
+        if let Some(replica) = self.partitions.get(&partition) {
+            return replica.acknowledged(base, last, acks, cx);
+        }
+        // The replica was deleted while the response waited for another partition.
+        let epoch = LeaderEpoch::UNKNOWN;
+        cx.emit(BrokerEvent::ProduceAcknowledged {
+            partition,
+            epoch,
+            base,
+            last,
+            acks,
+            in_sync: 0,
+        });
     }
 
     fn name_of(&self, topic: &str, id: Uuid, partition: i32) -> Option<TopicPartition> {
