@@ -69,39 +69,45 @@ fn a_completed_isr_expansion_does_not_excuse_a_write_below_min_isr() {
     assert!(!format!("{:?}", run.exempt_periods).contains("pending-isr-change"));
 }
 
-/// Kafka caps `min.insync.replicas` at the number of replicas that the leader knows of.
+/// Kafka caps `min.insync.replicas` at the number of replicas that the leader knows of. The new
+/// replica cannot join the ISR.
 #[test]
-fn a_new_replica_counts_for_min_isr_once_it_has_joined() {
-    let source = source_of("min-insync-replicas--accepts-writes-below-min-isr")
-        .replace("zookeeper ", "kafka-version = '4.2'\ncontrollers ")
+fn a_new_replica_counts_for_min_isr_once_the_leader_knows_of_it() {
+    let steps = "steps = [
+        { at = '9s', do = 'latency', from = 'controllers', to = 'kafka-1', latency = '2s', for = '6s' },
+        { at = '9s', do = 'partition', from = 'kafka-1', to = 'kafka-2' },
+        { at = '10s', do = 'reassign-partitions', topic = 'orders', replicas = [[1, 2]] },";
+    let kraft = source_of("min-insync-replicas--accepts-writes-below-min-isr")
+        .replace("zookeeper ", "kafka-version = '3.9'\ncontrollers ")
         .replace("[[1, 2, 3]]", "[[1]]")
         .replace("\"10s\"", "'30s'")
-        .replace(
-            "steps = [",
-            "steps = [
-            { at = '9s', do = 'latency', from = 'controllers', to = 'kafka-1', latency = '2s', for = '6s' },
-            { at = '10s', do = 'reassign-partitions', topic = 'orders', replicas = [[1, 2]] },",
-        );
-    let run = run_source(&source, "bug", 1);
-    assert!(run.violations.iter().any(|violation| violation.invariant == "min-insync-replicas"));
-    let run = run_source(&source.replace("\"accepts-one-replica-less\"", ""), "correct", 1);
-    assert_eq!(run.verdict, Verdict::Pass);
+        .replace("steps = [", steps);
+    let zookeeper = kraft.replace("controllers ", "zookeeper ").replace("'controllers'", "'zk-*'");
+    for source in [kraft, zookeeper] {
+        let run = run_source(&source, "bug", 1);
+        assert!(run.violations.iter().any(|found| found.invariant == "min-insync-replicas"));
+        let run = run_source(&source.replace("\"accepts-one-replica-less\"", ""), "correct", 1);
+        assert_eq!(run.verdict, Verdict::Pass);
+    }
 }
 
 /// The marker is lost after the response in one case, and before it in the other.
 #[test]
 fn an_acknowledgement_counts_although_its_replica_was_deleted_meanwhile() {
+    let moved = r#"do = "reassign-partitions", topic = "orders", replicas = [[3], [1, 2]]"#;
     for wait in ["6s", "22s"] {
         let source =
             include_str!("../apache/features/marker-of-deleted-replica.toml").replace("22s", wait);
-        let run = run_source(&source, "moved", 2);
-        assert_eq!(run.impact.lost.len(), 1);
+        assert_eq!(run_source(&source, "moved", 2).impact.lost.len(), 1);
 
-        let without_topic = source.replace(
-            r#""reassign-partitions", topic = "orders", replicas = [[3], [1, 2]]"#,
-            "'delete-topic', topic = 'orders'",
-        );
-        assert_eq!(run_source(&without_topic, "deleted", 2).violations, []);
+        let deleted = source.replace(moved, "do = 'delete-topic', topic = 'orders'");
+        assert_eq!(run_source(&deleted, "deleted", 2).violations, []);
+
+        let back = moved.replace("[3]", "[1]");
+        let moved_back = source.replace(moved, &format!("{moved} }}, {{ at = '58s', {back}"));
+        let run = run_source(&moved_back, "moved back", 2);
+        let violated = Vec::from_iter(run.violations.iter().map(|found| &found.invariant));
+        assert_eq!(violated, ["committed-record-lost", "data-loss"]);
     }
 }
 

@@ -303,6 +303,7 @@ pub enum BrokerEvent {
     /// The broker is sending a produce response that acknowledges these records.
     ProduceAcknowledged {
         partition: TopicPartition,
+        /// Unknown if the replica was deleted while the response waited for another partition.
         epoch: LeaderEpoch,
         base: Offset,
         last: Offset,

@@ -71,7 +71,7 @@ declare_reasons! {
     BeingRemoved "being-removed"
         "the topic or one of its replicas was being removed",
     NewConfig "new-config"
-        "the broker may not have received the new config yet",
+        "the broker may not have received the new config or assignment yet",
     RemovedRecords "removed-records"
         "retention or compaction had removed the records",
     ExpiredProducer "expired-producer"

@@ -149,16 +149,23 @@ impl KafkaState {
         }
     }
 
-    pub(super) fn assignment_changed(&mut self, topic: &str, now: Assignment) {
+    /// `offset` is the position of the change in the metadata log.
+    pub(super) fn assignment_changed(
+        &mut self,
+        topic: &str,
+        now: Assignment,
+        offset: Option<Offset>,
+    ) {
         self.topology_version += 1;
         for (number, replicas) in &now {
             let key = self.key_or_insert(&TopicPartition::new(topic, *number));
-            let partition = &mut self.partitions[key.index()];
-            if partition.assigned_replicas.is_empty() || replicas.len() < partition.fewest_replicas
-            {
-                partition.fewest_replicas = replicas.len();
+            let min_isr = self.effective_min_isr(self.partition(key));
+            self.partitions[key.index()].assigned_replicas.clone_from(replicas);
+            if (1..self.effective_min_isr(self.partition(key))).contains(&min_isr) {
+                let partition = &mut self.partitions[key.index()];
+                let epoch = partition.state.as_ref().map(|state| state.leader_epoch);
+                partition.min_isr_raised = epoch.map(|epoch| (epoch, offset));
             }
-            partition.assigned_replicas.clone_from(replicas);
         }
         let topic: Arc<str> = topic.into();
         let now = Arc::new(now);

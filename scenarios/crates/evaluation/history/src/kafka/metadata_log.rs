@@ -287,7 +287,7 @@ impl KafkaState {
                 .map(|partition| (partition.partition_id, partition.replicas.clone()))
                 .collect();
             if *self.topics[topic].assignment != now {
-                self.assignment_changed(topic, now);
+                self.assignment_changed(topic, now, Some(offset));
             }
         }
     }

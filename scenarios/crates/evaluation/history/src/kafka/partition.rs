@@ -34,8 +34,9 @@ pub struct ObservedPartition {
     pub last_known_elr: Vec<BrokerKey>,
     /// The assigned replicas. The first is the preferred leader.
     pub assigned_replicas: Vec<BrokerId>,
-    /// The fewest assigned replicas that a leader may know of, because it learns of changes late.
-    pub(super) fewest_replicas: usize,
+    /// The leader epoch, and the metadata offset in KRaft mode, at which more replicas last raised
+    /// the effective `min.insync.replicas`.
+    pub(super) min_isr_raised: Option<(LeaderEpoch, Option<Offset>)>,
     /// The target replicas of the latest reassignment.
     pub reassignment_target: Option<Arc<[BrokerId]>>,
     /// The broker that is the leader both in its own view and in ZooKeeper, in the same epoch.
@@ -160,8 +161,8 @@ pub struct ObservedReplica {
     pub gaps_before_epochs: Vec<Range<Offset>>,
     /// The batches removed by the last truncation in this incarnation.
     truncated: Vec<BatchInfo>,
-    /// The log of the last replica that this broker deleted, until it leads the partition again.
-    pub(super) deleted_log: Batches,
+    /// The logs of the replicas that this broker has deleted, oldest first.
+    deleted_logs: Vec<Batches>,
     compared: ComparisonCursor,
     is_divergence_reported: bool,
 }
@@ -196,7 +197,7 @@ impl ObservedPartition {
             elr: Vec::new(),
             last_known_elr: Vec::new(),
             assigned_replicas: Vec::new(),
-            fewest_replicas: 0,
+            min_isr_raised: None,
             reassignment_target: None,
             confirmed_leader: None,
             isr_shrinks: 0,
@@ -352,9 +353,6 @@ impl ObservedPartition {
             }
         }
         self.highest_epoch = self.highest_epoch.max(now.leader_epoch);
-        // Only a leader that knows of a replica adds it to the ISR.
-        self.fewest_replicas =
-            self.fewest_replicas.max(now.isr.len()).min(self.assigned_replicas.len());
 
         if was.as_ref().is_some_and(|was| was.leader_epoch < now.leader_epoch) {
             if let Some(leader) = leader {
@@ -532,14 +530,9 @@ impl ObservedPartition {
     pub(super) fn replica_deleted(&mut self, broker: BrokerKey) -> ReplicaRole {
         let replica = self.replica_mut(broker);
         let was = std::mem::take(replica);
-        replica.deleted_log = was.log;
+        replica.deleted_logs = was.deleted_logs;
+        replica.deleted_logs.push(was.log);
         was.role
-    }
-
-    /// Whether the broker has deleted the replica that had this offset.
-    pub(super) fn is_deleted_on(&self, broker: BrokerKey, offset: Offset) -> bool {
-        let Some(replica) = self.replica(broker) else { return true };
-        replica.deleted_log.containing(offset).is_some() && replica.log.containing(offset).is_none()
     }
 
     /// Called when a response that waited for another partition acknowledges records of a replica
@@ -552,7 +545,10 @@ impl ObservedPartition {
         level: AckLevel,
     ) -> Vec<LostBatch> {
         let Some(replica) = self.replicas.get(broker.index()) else { return Vec::new() };
-        let log = &replica.deleted_log;
+        let Some(log) = replica.deleted_logs.iter().rfind(|log| log.containing(base).is_some())
+        else {
+            return Vec::new();
+        };
         let batches = log.from_index(log.index_of(base)).iter();
         let mut lost = Vec::new();
         for batch in batches.take_while(|batch| batch.base_offset <= last) {

@@ -14,7 +14,7 @@ use super::partition::{ObservedPartition, ObservedReplica};
 use super::readers::{ReadPartition, Reader, ReaderCounts};
 use super::{
     BatchKey, BatchOutcome, BrokerKey, ClientKey, KafkaState, MetadataOwner, NodeRole,
-    ObservedBroker, ObservedController, ObservedKafkaClient, PartitionKey,
+    ObservedBroker, ObservedController, ObservedKafkaClient, PartitionKey, ReplicaKey,
 };
 use crate::waits::OUTAGE_MIN;
 
@@ -188,12 +188,12 @@ impl KafkaState {
         self.min_insync_replicas_or(topic, self.limits.min_insync_replicas.1)
     }
 
-    /// Like [`Self::effective_min_isr`], but the lowest value that a leader may use: the brokers'
-    /// defaults can differ, and it may not know of new replicas yet.
+    /// Like [`Self::effective_min_isr`], but uses the lowest default if the brokers' defaults
+    /// differ.
     pub fn lowest_min_isr(&self, partition: &ObservedPartition) -> usize {
         let (lowest, highest) = self.limits.min_insync_replicas;
         let configured = self.min_insync_replicas_or(&partition.name.topic, lowest.min(highest));
-        self.cap_min_isr(configured, partition.fewest_replicas)
+        self.cap_min_isr(configured, partition)
     }
 
     fn min_insync_replicas_or(&self, topic: &str, default: u32) -> usize {
@@ -205,12 +205,15 @@ impl KafkaState {
 
     /// The number of in-sync replicas that a partition needs for acks=all.
     pub fn effective_min_isr(&self, partition: &ObservedPartition) -> usize {
-        let configured = self.min_insync_replicas(&partition.name.topic);
-        self.cap_min_isr(configured, partition.assigned_replicas.len())
+        self.cap_min_isr(self.min_insync_replicas(&partition.name.topic), partition)
     }
 
-    fn cap_min_isr(&self, configured: usize, replicas: usize) -> usize {
-        if self.limits.is_min_isr_capped { configured.min(replicas) } else { configured }
+    fn cap_min_isr(&self, configured: usize, partition: &ObservedPartition) -> usize {
+        if self.limits.is_min_isr_capped {
+            configured.min(partition.assigned_replicas.len())
+        } else {
+            configured
+        }
     }
 
     /// Whether records are flushed on all in-sync replicas before they are acknowledged with
@@ -243,6 +246,16 @@ impl KafkaState {
         }
         let Some(connected_at) = broker.zk_connected_at else { return false };
         self.now.duration_since(changed_at.max(connected_at)) > CONFIG_CHANGE_TIME
+    }
+
+    /// Whether a leader must have learnt of the replicas that raised its effective
+    /// `min.insync.replicas`. In ZooKeeper mode, a reassignment starts a new leader epoch.
+    pub fn knows_new_replicas(&self, at: ReplicaKey) -> bool {
+        let Some((epoch, offset)) = self.partition(at.partition).min_isr_raised else {
+            return true;
+        };
+        self.replica(at).is_some_and(|leader| leader.epoch > epoch)
+            || offset.is_some_and(|offset| self.broker(at.broker).metadata_offset >= offset)
     }
 
     /// The number of committed records in a leaderless partition that no replica has any more.

@@ -3,7 +3,7 @@
 use broker::event::BrokerEvent;
 use kafka_wire::id::{LeaderEpoch, Offset};
 
-use super::batches::{AckLevel, BatchInfo, Batches};
+use super::batches::{AckLevel, BatchInfo};
 use super::partition::AckedRecords;
 use super::{BrokerKey, KafkaState, ReplicaKey, ReplicaRole, RoleChange, StateChange};
 
@@ -46,13 +46,13 @@ impl KafkaState {
                 let at = self.replica_key(by, partition);
                 self.high_watermark_moved(at, *offset, *as_leader);
             }
-            BrokerEvent::ProduceAcknowledged { partition, base, last, acks, in_sync, .. } => {
+            BrokerEvent::ProduceAcknowledged { partition, epoch, base, last, acks, in_sync } => {
                 let at = self.replica_key(by, partition);
                 let base = *base;
                 let last = *last;
                 let level = AckLevel::from_acks(*acks, *in_sync);
                 let partition = &mut self.partitions[at.partition.index()];
-                if partition.is_deleted_on(by, base) {
+                if *epoch == LeaderEpoch::UNKNOWN || partition.replica(by).is_none() {
                     let leader = partition.confirmed_leader.unwrap_or(by);
                     let lost = partition.late_ack_sent(by, base, last, level);
                     return self.record_losses(at.partition, leader, lost);
@@ -220,9 +220,6 @@ impl KafkaState {
         replica.epoch = previous_epoch.max(epoch);
         replica.isr_update_pending = false;
         let is_leader = role == ReplicaRole::Leading;
-        if is_leader {
-            replica.deleted_log = Batches::default();
-        }
         let change = RoleChange { is_leader, epoch, previous_epoch, high_watermark, topic_exists };
         self.changes.push(StateChange::RoleChanged(at, change));
         self.update_confirmed_leader(at.partition);

@@ -219,7 +219,7 @@ impl KafkaState {
             }
             KafkaZnode::Topic(topic) => {
                 if let Some(assignment) = znode::topic_from_json(data) {
-                    self.assignment_changed(topic, assignment);
+                    self.assignment_changed(topic, assignment, None);
                     self.topics.entry(topic.into()).or_default().reassignments =
                         znode::reassignments_from_json(data);
                 }

@@ -600,10 +600,10 @@ declare_invariant! {
     /// The setting guarantees that the batch survives the loss of all but one of those replicas.
     /// Example bug: the leader counts the in-sync replicas only when the request arrives.
     ///
-    /// A leader is skipped if it may not have received a change to the setting yet. It is also
-    /// skipped if it is adding the missing replica to the ISR and that replica has the batch,
-    /// because Kafka counts such a replica (`Partition.checkEnoughReplicasReachOffset`). Kafka 3.7
-    /// and later cap the setting at the replica count. A new replica counts once the ISR has grown.
+    /// A leader is skipped if it may not have received a change to the setting yet, or to the
+    /// replica count, which caps the setting from Kafka 3.7. It is also skipped if it is adding the
+    /// missing replica to the ISR and that replica has the batch, because Kafka counts such a
+    /// replica (`Partition.checkEnoughReplicasReachOffset`).
     MinInSyncReplicas {
         name: "min-insync-replicas",
         rule: "acks=all requires at least `min.insync.replicas` in-sync replicas.",
@@ -657,7 +657,11 @@ impl Invariant for MinInSyncReplicas {
             let joining = self.joining.get(&key).and_then(|broker| partition.replica(*broker));
             let suffices =
                 in_sync + 1 == needed && joining.is_some_and(|follower| follower.log.end() > last);
-            if cx.skips(&partition.name, &[(suffices, ExemptionReason::PendingIsrChange)]) {
+            let reasons = [
+                (!kafka.knows_new_replicas(at), ExemptionReason::NewConfig),
+                (suffices, ExemptionReason::PendingIsrChange),
+            ];
+            if cx.skips(&partition.name, &reasons) {
                 return;
             }
 

@@ -38,10 +38,16 @@ pub struct ReplicaManager {
     partitions: BTreeMap<TopicPartition, Partition>,
     /// The last transaction marker that was committed for each producer ID, until it is
     /// acknowledged. It replaces any marker whose request failed.
-    committed_markers: BTreeMap<(TopicPartition, i64), Offset>,
+    committed_markers: BTreeMap<(TopicPartition, i64), CommittedMarker>,
     requested_states: BTreeMap<(TopicPartition, LeaderEpoch), RequestedState>,
     topic_ids: BTreeMap<Arc<str>, Uuid>,
     configs: LoggedConfigs,
+}
+
+struct CommittedMarker {
+    offset: Offset,
+    /// Whether its replica has been deleted, although the broker may have a new one by now.
+    is_deleted: bool,
 }
 
 impl ReplicaManager {
@@ -150,6 +156,9 @@ impl ReplicaManager {
             && self.has_log_in(&partition, parent_dir(path))
         {
             self.partitions.remove(&partition);
+            for ((name, _), marker) in &mut self.committed_markers {
+                marker.is_deleted |= *name == partition;
+            }
             cx.emit(BrokerEvent::ReplicaStopped { partition, deleted: true });
         }
     }
@@ -291,7 +300,8 @@ impl ReplicaManager {
         }
         let Log { pending_markers, high_watermark, .. } = &mut partition.log;
         for (producer_id, offset) in pending_markers.extract_if(.., |(_, at)| at < high_watermark) {
-            self.committed_markers.insert((name.clone(), producer_id), offset);
+            let marker = CommittedMarker { offset, is_deleted: false };
+            self.committed_markers.insert((name.clone(), producer_id), marker);
         }
         Some(())
     }
@@ -430,7 +440,8 @@ impl ReplicaManager {
             let mut header = RecordBatchHeader::read(&sent.records).ok()?;
             header.base_offset = ack.base_offset;
             let name = self.name_of(&ack.topic, ack.topic_id, ack.partition)?;
-            self.acknowledged(name, ack.base_offset, header.last_offset(), request.acks, cx);
+            let replica = self.partitions.get(&name);
+            acknowledged(name, replica, ack.base_offset, header.last_offset(), request.acks, cx);
         }
         Some(())
     }
@@ -441,35 +452,13 @@ impl ReplicaManager {
                 for ack in topic.partitions.iter().filter(|ack| ack.error_code == error::NONE) {
                     let name = TopicPartition::new(topic.name.as_str(), ack.partition_index);
                     let key = (name, marker.producer_id.0);
-                    if let Some(((name, _), offset)) = self.committed_markers.remove_entry(&key) {
-                        self.acknowledged(name, offset, offset, ACKS_ALL, cx);
+                    if let Some(((name, _), marker)) = self.committed_markers.remove_entry(&key) {
+                        let replica = self.partitions.get(&name).filter(|_| !marker.is_deleted);
+                        acknowledged(name, replica, marker.offset, marker.offset, ACKS_ALL, cx);
                     }
                 }
             }
         }
-    }
-
-    fn acknowledged(
-        &self,
-        partition: TopicPartition,
-        base: Offset,
-        last: Offset,
-        acks: i16,
-        cx: &mut Observed<'_>,
-    ) {
-        if let Some(replica) = self.partitions.get(&partition) {
-            return replica.acknowledged(base, last, acks, cx);
-        }
-        // The replica was deleted while the response waited for another partition.
-        let epoch = LeaderEpoch::UNKNOWN;
-        cx.emit(BrokerEvent::ProduceAcknowledged {
-            partition,
-            epoch,
-            base,
-            last,
-            acks,
-            in_sync: 0,
-        });
     }
 
     fn name_of(&self, topic: &str, id: Uuid, partition: i32) -> Option<TopicPartition> {
@@ -479,4 +468,20 @@ impl ReplicaManager {
         let (topic, _) = self.topic_ids.iter().find(|(_, known)| **known == id)?;
         Some(TopicPartition::new(topic.clone(), partition))
     }
+}
+
+/// `replica` is `None` if it was deleted while the response waited for another partition.
+fn acknowledged(
+    partition: TopicPartition,
+    replica: Option<&Partition>,
+    base: Offset,
+    last: Offset,
+    acks: i16,
+    cx: &mut Observed<'_>,
+) {
+    if let Some(replica) = replica {
+        return replica.acknowledged(base, last, acks, cx);
+    }
+    let epoch = LeaderEpoch::UNKNOWN;
+    cx.emit(BrokerEvent::ProduceAcknowledged { partition, epoch, base, last, acks, in_sync: 0 });
 }
