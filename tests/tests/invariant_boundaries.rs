@@ -91,6 +91,25 @@ fn a_new_replica_counts_for_min_isr_once_the_leader_knows_of_it() {
     }
 }
 
+/// The controller tells the leader first, and a slow ZooKeeper stores the new assignment later.
+#[test]
+fn a_removed_replica_does_not_count_for_min_isr() {
+    let source = |replicas: &str| {
+        let steps = format!(
+            "steps = [
+            {{ at = '9s', do = 'latency', from = 'brokers', to = 'zk-*', latency = '200ms' }},
+            {{ at = '30s', do = 'reassign-partitions', topic = 'orders', replicas = [{replicas}] }},"
+        );
+        source_of("min-insync-replicas--accepts-writes-below-min-isr")
+            .replace("zookeeper ", "kafka-version = '3.9'\nzookeeper ")
+            .replace("steps = [", &steps)
+    };
+    let run = run_source(&source("[1]").replace("\"accepts-one-replica-less\"", ""), "correct", 1);
+    assert_eq!(run.verdict, Verdict::Pass);
+    let run = run_source(&source("[1, 2]").replace("'30s'", "'7s'"), "bug", 1);
+    assert!(run.violations.iter().any(|found| found.invariant == "min-insync-replicas"));
+}
+
 /// The marker is lost after the response in one case, and before it in the other.
 #[test]
 fn an_acknowledgement_counts_although_its_replica_was_deleted_meanwhile() {

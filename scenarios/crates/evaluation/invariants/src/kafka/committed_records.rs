@@ -603,7 +603,8 @@ declare_invariant! {
     /// A leader is skipped if it may not have received a change to the setting yet, or to the
     /// replica count, which caps the setting from Kafka 3.7. It is also skipped if it is adding the
     /// missing replica to the ISR and that replica has the batch, because Kafka counts such a
-    /// replica (`Partition.checkEnoughReplicasReachOffset`).
+    /// replica (`Partition.checkEnoughReplicasReachOffset`). In ZooKeeper mode, a leader learns of
+    /// removed replicas before the new assignment is stored, so they do not count towards the cap.
     MinInSyncReplicas {
         name: "min-insync-replicas",
         rule: "acks=all requires at least `min.insync.replicas` in-sync replicas.",
@@ -657,7 +658,13 @@ impl Invariant for MinInSyncReplicas {
             let joining = self.joining.get(&key).and_then(|broker| partition.replica(*broker));
             let suffices =
                 in_sync + 1 == needed && joining.is_some_and(|follower| follower.log.end() > last);
+            let removed =
+                partition.assigned_replicas.iter().filter_map(|id| kafka.broker_by_id(*id));
+            let removed = removed.filter(|broker| kafka.is_being_removed(partition, *broker));
+            let is_shrinking = kafka.limits.is_min_isr_capped
+                && in_sync + removed.count() >= partition.assigned_replicas.len();
             let reasons = [
+                (is_shrinking, ExemptionReason::BeingRemoved),
                 (!kafka.knows_new_replicas(at), ExemptionReason::NewConfig),
                 (suffices, ExemptionReason::PendingIsrChange),
             ];
