@@ -74,7 +74,8 @@ fn a_completed_isr_expansion_does_not_excuse_a_write_below_min_isr() {
 #[test]
 fn a_new_replica_counts_for_min_isr_once_the_leader_knows_of_it() {
     let steps = "steps = [
-        { at = '9s', do = 'latency', from = 'controllers', to = 'kafka-1', latency = '2s', for = '6s' },
+        { at = '9s', do = 'latency', from = 'controllers', to = 'kafka-1', latency = '2s', \
+          for = '6s' },
         { at = '9s', do = 'partition', from = 'kafka-1', to = 'kafka-2' },
         { at = '10s', do = 'reassign-partitions', topic = 'orders', replicas = [[1, 2]] },";
     let kraft = source_of("min-insync-replicas--accepts-writes-below-min-isr")
@@ -98,7 +99,8 @@ fn a_removed_replica_does_not_count_for_min_isr() {
         let steps = format!(
             "steps = [
             {{ at = '9s', do = 'latency', from = 'brokers', to = 'zk-*', latency = '200ms' }},
-            {{ at = '30s', do = 'reassign-partitions', topic = 'orders', replicas = [{replicas}] }},"
+            {{ at = '30s', do = 'reassign-partitions', topic = 'orders', \
+               replicas = [{replicas}] }},"
         );
         source_of("min-insync-replicas--accepts-writes-below-min-isr")
             .replace("zookeeper ", "kafka-version = '3.9'\nzookeeper ")
