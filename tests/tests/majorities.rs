@@ -9,7 +9,7 @@ use runner::{RunObserver, TrafficWindow};
 use tests::seeds_or;
 
 fn record(scenario: &str, seed: u64) -> Recording {
-    let source = format!("name = \"majorities\"\nduration = \"30s\"\n{scenario}");
+    let source = format!("name = \"majorities\"\nduration = \"60s\"\n{scenario}");
     let playground = Playground::of_scenario(&source, "majorities").expect("the scenario is valid");
     let traffic = Some(TrafficWindow::complete(Instant::ZERO));
     let mut observer = RunObserver { builds_recording: true, traffic, ..Default::default() };
@@ -32,8 +32,11 @@ fn the_majorities_of_correct_servers_intersect() {
         timeline.steps = [{ at = "8s", do = "isolate", nodes = "zk.leader" }]"#;
     let kraft = r#"cluster = { controllers = 5, brokers = 1 }
         timeline.steps = [{ at = "8s", do = "isolate", nodes = "controller.leader" }]"#;
+    // With this seed, ZooKeeper's first election splits the votes, and the next one starts only
+    // after `initLimit`.
+    let split_vote = 1_799_090_913;
     for scenario in [zookeeper, kraft] {
-        for seed in seeds_or(1..=1) {
+        for seed in seeds_or(1..=1).chain([split_vote]) {
             let Recording { majorities, servers, steps, .. } = record(scenario, seed);
             for majority in &majorities {
                 assert!(is_majority(&majority.subset), "{majority:?}");
