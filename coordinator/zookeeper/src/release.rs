@@ -19,6 +19,10 @@ pub struct ZooKeeperRelease {
     pub four_letter_words: FourLetterWords,
     /// Whether a server sends its own address when it connects to another server's election port.
     pub sends_election_address: bool,
+    /// Whether a server follows a leader of its own round as soon as the leader's vote completes a
+    /// quorum. Before 3.6, `FastLeaderElection.checkLeader` does not see that vote's state until a
+    /// later notification arrives (ZOOKEEPER-3537).
+    pub checks_leader_in_round: bool,
     /// Features that are not modelled. Reports list them, because the verdict does not cover them.
     pub not_modelled: &'static [&'static str],
 }
@@ -75,6 +79,7 @@ pub mod table {
         syntax: ZooCfgSyntax::V3_4,
         four_letter_words: FourLetterWords::All,
         sends_election_address: false,
+        checks_leader_in_round: false,
         not_modelled: &[
             "a pending write blocks all later requests on the same server (CommitProcessor \
              before 3.5)",
@@ -113,6 +118,7 @@ pub mod table {
         syntax: ZooCfgSyntax::V3_5,
         four_letter_words: FourLetterWords::Listed,
         sends_election_address: true,
+        checks_leader_in_round: true,
         not_modelled: &["dynamic reconfiguration", "local sessions", "container and TTL znodes"],
     };
 }

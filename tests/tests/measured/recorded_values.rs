@@ -148,6 +148,32 @@ fn an_election_among_five_servers_may_fail() {
     assert!(first.iter().all(|ms| *ms >= 400), "{first:?}");
 }
 
+/// These latencies split the votes after zk-5 is isolated. On Apache's code, the first set stalls
+/// the election in 3.5.10 but not in 3.6.4, and the second set stalls it in 3.6.4 too.
+#[test]
+fn only_some_split_votes_stall_an_election_since_3_6() {
+    let stalls = |latencies: [(u8, u8, u8); 6], version: &str| {
+        let mut scenario = format!(
+            r#"name = "split"
+            duration = "30s"
+            cluster = {{ zookeeper = 5, zookeeper-version = "{version}" }}
+            clients = [{{ id = "app", write = {{ path = "/app", every = "1s" }} }}]
+            timeline.steps = ["#
+        );
+        for (from, to, ms) in latencies {
+            let link = format!(r#"from = "zk-{from}", to = "zk-{to}", latency = "{ms}ms""#);
+            scenario += &format!(r#"{{ at = "5s", do = "latency", {link} }},"#);
+        }
+        scenario += r#"{ at = "8s", do = "isolate", nodes = "zk-5" }]"#;
+        tests::run_source(&scenario, "split", 1).impact.quorum_outages[0].period.to.is_none()
+    };
+    let first = [(5, 1, 60), (5, 3, 120), (5, 2, 180), (2, 3, 10), (3, 4, 20), (2, 4, 40)];
+    assert!(stalls(first, "3.4.14"));
+    assert!(!stalls(first, "3.6.3"));
+    let second = [(5, 2, 60), (5, 1, 60), (5, 3, 120), (1, 2, 10), (3, 4, 60), (2, 3, 100)];
+    assert!(stalls(second, "3.6.3"));
+}
+
 /// Kafka 2.3 lets a follower rejoin the ISR while its broker is not registered (KAFKA-9338).
 #[test]
 #[ignore = "full suite"]

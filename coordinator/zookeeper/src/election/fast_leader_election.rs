@@ -22,7 +22,7 @@
 
 use std::collections::VecDeque;
 
-use machine::{Conn, Duration, Input, Instant, ListenError, Peer, Tally, defect};
+use machine::{Conn, Duration, Input, Instant, ListenError, Peer, SortedMap, Tally, defect};
 
 use super::quorum_cnx_manager::QuorumCnxManager;
 use super::votes::{NO_CANDIDATE, ReceivedVotes, Vote};
@@ -52,6 +52,7 @@ const MAX_REPLIES: u32 = 20;
 pub struct FastLeaderElection {
     me: ServerId,
     is_observer: bool,
+    checks_leader_in_round: bool,
     address: String,
     voters: Voters,
     cnx_manager: QuorumCnxManager,
@@ -75,6 +76,7 @@ impl FastLeaderElection {
         Self {
             me: config.id,
             is_observer: own.is_observer,
+            checks_leader_in_round: config.release.checks_leader_in_round,
             address: format!("{}:{}", own.host, own.election_port),
             voters: voters.clone(),
             cnx_manager: QuorumCnxManager::new(config),
@@ -102,7 +104,8 @@ impl FastLeaderElection {
         };
         let round = self.round().saturating_add(1);
         cx.emit(QuorumPeerEvent::LookingForLeader { round });
-        self.phase = ElectionPhase::Looking(LookForLeader::new(own, round, cx.now()));
+        let search = LookForLeader::new(own, round, self.checks_leader_in_round, cx.now());
+        self.phase = ElectionPhase::Looking(search);
         self.perform(ElectionAction::SendNotifications, cx);
         self.process_recv_queue(cx);
     }
@@ -309,6 +312,7 @@ struct LookForLeader {
     /// The logical clock.
     round: u64,
     received_votes: ReceivedVotes,
+    checks_leader_in_round: bool,
     phase: SearchPhase,
     notification_timeout: Duration,
     deadline: Instant,
@@ -323,12 +327,13 @@ enum SearchPhase {
 }
 
 impl LookForLeader {
-    fn new(initial_vote: Vote, round: u64, now: Instant) -> Self {
+    fn new(initial_vote: Vote, round: u64, checks_leader_in_round: bool, now: Instant) -> Self {
         Self {
             initial_vote,
             vote: initial_vote,
             round,
             received_votes: ReceivedVotes::default(),
+            checks_leader_in_round,
             phase: SearchPhase::Collecting,
             notification_timeout: FINALIZE_WAIT,
             deadline: now + FINALIZE_WAIT,
@@ -362,9 +367,7 @@ impl LookForLeader {
             }
             (SearchPhase::Finalising, _) | (_, ServerState::Observing) => ElectionAction::Nothing,
             _ if !voters.contains(notification.leader) => ElectionAction::Nothing,
-            (_, ServerState::Looking) => {
-                self.process_looking_vote(sender, vote, notification.round, voters)
-            }
+            (_, ServerState::Looking) => self.process_looking_vote(sender, notification, voters),
             (_, ServerState::Following | ServerState::Leading) => {
                 self.process_settled_vote(sender, notification, voters)
             }
@@ -397,10 +400,11 @@ impl LookForLeader {
     fn process_looking_vote(
         &mut self,
         sender: ServerId,
-        vote: Vote,
-        round: u64,
+        notification: Notification,
         voters: &Voters,
     ) -> ElectionAction {
+        let vote = Vote::from(&notification);
+        let round = notification.round;
         if round < self.round {
             return ElectionAction::Nothing;
         }
@@ -414,7 +418,7 @@ impl LookForLeader {
         if is_better {
             self.vote = vote;
         }
-        self.received_votes.add_vote(sender, vote, round);
+        self.received_votes.add_vote(sender, notification);
         if self.received_votes.has_quorum(self.vote, self.round, voters) {
             self.phase = SearchPhase::Finalising;
         }
@@ -441,16 +445,18 @@ impl LookForLeader {
         let round = notification.round;
         if round == self.round {
             // The sender took part in this round and has already decided.
-            self.received_votes.add_vote(sender, vote, round);
+            self.received_votes.add_vote(sender, notification);
+            let ReceivedVotes { recv_set, out_of_election } = &self.received_votes;
+            let votes = if self.checks_leader_in_round { recv_set } else { out_of_election };
             if self.received_votes.has_quorum(vote, round, voters)
-                && self.check_leader(&notification)
+                && self.check_leader(votes, &notification)
             {
                 return ElectionAction::Decided(vote);
             }
         }
         self.received_votes.add_out_of_election(sender, notification);
         if self.received_votes.has_quorum_out_of_election(&notification, voters)
-            && self.check_leader(&notification)
+            && self.check_leader(&self.received_votes.out_of_election, &notification)
         {
             self.round = round;
             return ElectionAction::Decided(vote);
@@ -458,13 +464,17 @@ impl LookForLeader {
         ElectionAction::Nothing
     }
 
-    /// The leader itself must have declared that it is leading, and a server never becomes the
-    /// leader through votes from another round (`checkLeader`).
-    fn check_leader(&self, notification: &Notification) -> bool {
+    /// The leader itself must have declared in `votes` that it is leading. Otherwise a crashed
+    /// leader could be followed because others have not noticed the crash. A server never becomes
+    /// the leader through votes from another round (`checkLeader`).
+    fn check_leader(
+        &self,
+        votes: &SortedMap<ServerId, Notification>,
+        notification: &Notification,
+    ) -> bool {
         if notification.leader == self.initial_vote.leader {
-            notification.round == self.round
-        } else {
-            self.received_votes.claims_leadership(notification.leader)
+            return notification.round == self.round;
         }
+        votes.get(&notification.leader).is_some_and(|own| own.state == ServerState::Leading)
     }
 }

@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use crate::id::{Epoch, ServerId, Zxid};
 use crate::quorum::Voters;
-use crate::wire::election_message::{Notification, ServerState};
+use crate::wire::election_message::Notification;
 
 /// The initial candidate of a server that cannot be elected. It is smaller than every id under
 /// Java's signed comparison (`Long.MIN_VALUE` in `FastLeaderElection.getInitId`).
@@ -49,8 +49,8 @@ impl From<&Notification> for Vote {
 
 #[derive(Debug, Default)]
 pub(super) struct ReceivedVotes {
-    /// `recvset`: the vote of each server, and its round.
-    recv_set: SortedMap<ServerId, (Vote, u64)>,
+    /// `recvset`: the last notification from each server in this round.
+    pub recv_set: SortedMap<ServerId, Notification>,
     /// `outofelection`: the last notification from each follower or leader.
     pub out_of_election: SortedMap<ServerId, Notification>,
 }
@@ -62,8 +62,8 @@ impl ReceivedVotes {
     }
 
     /// Records a vote, replacing any earlier vote from the same server.
-    pub fn add_vote(&mut self, from: ServerId, vote: Vote, round: u64) {
-        self.recv_set.insert(from, (vote, round));
+    pub fn add_vote(&mut self, from: ServerId, notification: Notification) {
+        self.recv_set.insert(from, notification);
     }
 
     /// Records a notification from a follower or leader.
@@ -77,7 +77,9 @@ impl ReceivedVotes {
     }
 
     pub fn supporters(&self, vote: Vote, round: u64) -> impl Iterator<Item = ServerId> {
-        let same = self.recv_set.iter().filter(move |(_, received)| **received == (vote, round));
+        let received = self.recv_set.iter();
+        let same =
+            received.filter(move |(_, other)| (Vote::from(*other), other.round) == (vote, round));
         same.map(|(from, _)| *from)
     }
 
@@ -87,13 +89,6 @@ impl ReceivedVotes {
         let same =
             self.out_of_election.iter().filter(|(_, other)| have_same_leader(notification, other));
         voters.is_quorum(same.map(|(from, _)| *from))
-    }
-
-    /// Whether `leader` itself has declared that it leads. Otherwise a crashed leader could be
-    /// followed because others have not noticed the crash.
-    pub fn claims_leadership(&self, leader: ServerId) -> bool {
-        let notification = self.out_of_election.get(&leader);
-        notification.is_some_and(|notification| notification.state == ServerState::Leading)
     }
 }
 

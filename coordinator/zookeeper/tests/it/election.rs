@@ -9,6 +9,7 @@ use zookeeper::event::QuorumPeerEvent;
 use zookeeper::id::{Epoch, ServerId, Zxid};
 use zookeeper::mechanism::Mechanisms;
 use zookeeper::quorum::Voters;
+use zookeeper::release::{ZooKeeperRelease, table};
 use zookeeper::wire::election_message::{InitialMessage, Notification, ServerState};
 
 use crate::server_harness::zxid;
@@ -141,6 +142,27 @@ fn a_leader_must_declare_its_own_leadership() {
     server.receive(second, vote(Following, 3, 1, 4)).receive(third, vote(Following, 3, 1, 4));
     server.comment("now 3 reports LEADING").receive(third, vote(Leading, 3, 1, 4));
     assert_snapshot!(server.take_transcript());
+}
+
+/// Servers 1 and 2 of five vote for 5. Returns whether 1 decides on this notification from 5.
+fn decides_on(notification: Bytes, release: &'static ZooKeeperRelease) -> bool {
+    let mut config = config::server(1, 5, release.mechanisms());
+    config.release = release;
+    let election = FastLeaderElection::new(&config, &Voters::majority((1..=5).map(ServerId)));
+    let mut server = MachineHarness::new(Elector { election, last_zxid: history(1) });
+    server.boot();
+    let second = connect(&mut server, 2);
+    let fifth = connect(&mut server, 5);
+    server.receive(second, vote(Looking, 5, 1, 1)).receive(fifth, notification);
+    server.machine().election.tally().is_none()
+}
+
+#[test]
+fn since_3_6_a_leader_of_the_same_round_completes_a_quorum_of_looking_servers() {
+    assert!(decides_on(vote(Leading, 5, 1, 1), table::V3_6_3));
+    assert!(!decides_on(vote(Leading, 5, 1, 1), table::V3_4_14));
+    assert!(!decides_on(vote(Following, 5, 1, 1), table::V3_6_3));
+    assert!(!decides_on(vote(Leading, 5, 1, 2), table::V3_6_3));
 }
 
 #[test]
