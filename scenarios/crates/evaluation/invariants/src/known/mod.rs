@@ -32,7 +32,7 @@ use history::kafka::{ObservedPartition, PartitionKey, StateChange};
 use history::{History, NodeEvent, Service, WorldQuery};
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::error::ErrorCode;
-use kafka_wire::id::TopicPartition;
+use kafka_wire::id::{Offset, TopicPartition};
 use kafka_wire::release::KafkaRelease;
 use machine::{SortedMap, SortedSet};
 use report::run::Symptom;
@@ -50,7 +50,7 @@ use eligible_replicas::EligibleReplicaCauses;
 use producers::ProducerCauses;
 use registrations::RegistrationCauses;
 use replicas::ReplicaCauses;
-use transactions::TransactionCauses;
+use transactions::{Participant, TransactionCauses};
 use zookeeper::ZooKeeperCauses;
 
 /// Tracks where known issues have been triggered in a run.
@@ -415,7 +415,8 @@ impl CauseSearch<'_> {
         if !self.causes.awaiting_stable_offsets.values().any(|awaited| awaited == group) {
             return None;
         }
-        self.causes.transactions.explain_unstable_offsets(group, &self.history.kafka)
+        let open = self.causes.transactions.offset_transactions(group, &self.history.kafka)?;
+        self.open_transactions(&open)
     }
 
     /// Explains why a process has not initialised its transactions. Until it does, a
@@ -537,10 +538,8 @@ impl CauseSearch<'_> {
         self.unavailable(name)
             .or_else(|| self.silent_leader(client, name))
             .or_else(|| causes.producers.explain_wait(client, name, kafka))
-            .or_else(|| causes.transactions.explain_wait(client, name, kafka))
             .or_else(|| {
-                let mut reached = transactions::reached_transactions(client, name, kafka)?;
-                reached.find_map(|((producer, _), _)| self.blocked_transaction(producer))
+                self.open_transactions(&transactions::reached_transactions(client, name, kafka)?)
             })
             .or_else(|| causes.connections.explain_partition_wait(client, name, history))
             .or_else(|| causes.controller.explain_stray_leader(believed_leader?, name, kafka))
@@ -577,6 +576,17 @@ impl CauseSearch<'_> {
         names
             .filter(|pending| kafka.leader(&pending.topic, pending.partition) == Some(leader))
             .find_map(|pending| self.uncommitted(pending))
+    }
+
+    /// Explains why one of these transactions, each with its first offset, stays open.
+    fn open_transactions(&self, open: &[(Participant, Offset)]) -> Option<KnownIssue> {
+        let kafka = &self.history.kafka;
+        let hanging = open.iter().find_map(|(participant, first)| {
+            self.causes.transactions.explain_hanging(*participant, *first, kafka)
+        });
+        hanging.or_else(|| {
+            open.iter().find_map(|((producer, _), _)| self.blocked_transaction(*producer))
+        })
     }
 
     fn blocked_transaction(&self, producer: i64) -> Option<KnownIssue> {

@@ -13,7 +13,7 @@ use scenario::known_issue::KnownIssue;
 use world::NodeId;
 
 /// A producer id and one partition in its transaction.
-type Participant = (i64, PartitionKey);
+pub(super) type Participant = (i64, PartitionKey);
 
 #[derive(Debug, Default)]
 pub(super) struct TransactionCauses {
@@ -160,18 +160,8 @@ impl TransactionCauses {
         }
     }
 
-    /// Returns the known issue if a consumer is blocked by a hanging transaction.
-    pub fn explain_wait(
-        &self,
-        client: NodeId,
-        name: &TopicPartition,
-        kafka: &KafkaState,
-    ) -> Option<KnownIssue> {
-        reached_transactions(client, name, kafka)?
-            .find_map(|(participant, first)| self.explain_hanging(participant, first, kafka))
-    }
-
-    fn explain_hanging(
+    /// Returns the known issue if the transaction that starts at `first` will get no marker.
+    pub fn explain_hanging(
         &self,
         participant: Participant,
         first: Offset,
@@ -187,16 +177,20 @@ impl TransactionCauses {
         self.skipped.contains(&participant).then_some(KnownIssue::MarkerSkipped)
     }
 
-    /// Returns the known issue if a transaction that commits offsets is hanging in a group's
-    /// offsets partition.
-    pub fn explain_unstable_offsets(&self, group: &str, kafka: &KafkaState) -> Option<KnownIssue> {
+    /// Returns the open transactions in which a group's members have committed offsets, with their
+    /// first offsets. `None` if the group's offsets partition has no leader.
+    pub fn offset_transactions(
+        &self,
+        group: &str,
+        kafka: &KafkaState,
+    ) -> Option<Vec<(Participant, Offset)>> {
         let partition = kafka.offsets_partition(group)?;
         let key = kafka.find_partition_key(&partition.name.topic, partition.name.partition)?;
-        kafka
-            .transactions
-            .open_in(key, &partition.leader_replica()?.log)
-            .into_iter()
-            .find_map(|(producer, first)| self.explain_hanging((producer, key), first, kafka))
+        let members = kafka.clients.iter().filter(|client| client.group.as_deref() == Some(group));
+        let ids: Vec<_> = members.filter_map(|member| member.transactional_id.as_ref()).collect();
+        let mut open = kafka.transactions.open_in(key, &partition.leader_replica()?.log);
+        open.retain(|producer, _| self.id_of(*producer).is_some_and(|id| ids.contains(&id)));
+        Some(open.into_iter().map(|(producer, first)| ((producer, key), first)).collect())
     }
 
     /// Returns the known issue if a transaction was ended partway through, or if records that were
@@ -266,13 +260,13 @@ pub(super) fn reached_transactions(
     client: NodeId,
     name: &TopicPartition,
     kafka: &KafkaState,
-) -> Option<impl Iterator<Item = (Participant, Offset)>> {
+) -> Option<Vec<(Participant, Offset)>> {
     let consumer = kafka.client_on(client).filter(|client| client.config.reads_committed)?;
     let key = kafka.find_partition_key(&name.topic, name.partition)?;
     let (_, position) = consumer.positions().find(|(partition, _)| *partition == key)?;
     let open = kafka.transactions.open_in(key, &kafka.partition(key).leader_replica()?.log);
-    let reached = open.into_iter().filter(move |(_, first)| *first <= position);
-    Some(reached.map(move |(producer, first)| ((producer, key), first)))
+    let reached = open.into_iter().filter(|(_, first)| *first <= position);
+    Some(reached.map(|(producer, first)| ((producer, key), first)).collect())
 }
 
 /// Returns `true` if the open transaction that starts at `first` had a marker that a leader lost in
