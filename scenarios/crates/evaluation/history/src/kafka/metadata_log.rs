@@ -370,6 +370,7 @@ impl KafkaState {
         let elr = self.broker_keys(&now.elr);
         let last_leader = self.broker_keys(&now.last_known_elr);
         let observed = &mut self.partitions[key.index()];
+        observed.reassignment_target = None;
         observed.elr = elr;
         observed.last_known_elr = last_leader;
 

@@ -37,7 +37,8 @@ pub struct ObservedPartition {
     /// The leader epoch, and the metadata offset in KRaft mode, at which more replicas last raised
     /// the effective `min.insync.replicas`.
     pub(super) min_isr_raised: Option<(LeaderEpoch, Option<Offset>)>,
-    /// The target replicas of the latest reassignment.
+    /// The target replicas of the latest reassignment, if a ZooKeeper-mode controller started it
+    /// and no KRaft controller has stored the partition since.
     pub reassignment_target: Option<Arc<[BrokerId]>>,
     /// The broker that is the leader both in its own view and in ZooKeeper, in the same epoch.
     pub confirmed_leader: Option<BrokerKey>,

@@ -604,7 +604,8 @@ declare_invariant! {
     /// replica count, which caps the setting from Kafka 3.7. It is also skipped if it is adding the
     /// missing replica to the ISR and that replica has the batch, because Kafka counts such a
     /// replica (`Partition.checkEnoughReplicasReachOffset`). In ZooKeeper mode, a leader learns of
-    /// removed replicas before the new assignment is stored, so they do not count towards the cap.
+    /// a completed reassignment before it is stored, so it is skipped if all target replicas are in
+    /// sync.
     MinInSyncReplicas {
         name: "min-insync-replicas",
         rule: "acks=all requires at least `min.insync.replicas` in-sync replicas.",
@@ -658,11 +659,12 @@ impl Invariant for MinInSyncReplicas {
             let joining = self.joining.get(&key).and_then(|broker| partition.replica(*broker));
             let suffices =
                 in_sync + 1 == needed && joining.is_some_and(|follower| follower.log.end() > last);
-            let removed =
-                partition.assigned_replicas.iter().filter_map(|id| kafka.broker_by_id(*id));
-            let removed = removed.filter(|broker| kafka.is_being_removed(partition, *broker));
+            let is_in_sync = |id: &BrokerId| {
+                kafka.broker_by_id(*id).is_some_and(|broker| leader.isr_keys.contains(&broker))
+            };
+            let target = partition.reassignment_target.as_ref();
             let is_shrinking = kafka.limits.is_min_isr_capped
-                && in_sync + removed.count() >= partition.assigned_replicas.len();
+                && target.is_some_and(|target| target.iter().all(is_in_sync));
             let reasons = [
                 (is_shrinking, ExemptionReason::BeingRemoved),
                 (!kafka.knows_new_replicas(at), ExemptionReason::NewConfig),
