@@ -178,6 +178,9 @@ pub enum BrokerEvent {
         epoch: LeaderEpoch,
         controller_epoch: ControllerEpoch,
         isr: Arc<[BrokerId]>,
+        /// The number of replicas that the controller named. `None` for Apache's code in KRaft
+        /// mode, where it is not observed.
+        replica_count: Option<u32>,
         /// The version of the state znode, as known to this leader.
         partition_epoch: i32,
         /// The start offset of the new leader epoch.

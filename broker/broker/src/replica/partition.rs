@@ -204,6 +204,7 @@ impl Partition {
             epoch: self.leader_epoch,
             controller_epoch: self.controller_epoch,
             isr: decision.isr.as_slice().into(),
+            replica_count: Some(decision.replicas.len() as u32),
             partition_epoch: self.partition_epoch,
             log_end: epoch_start_offset,
             high_watermark: log.high_watermark(),

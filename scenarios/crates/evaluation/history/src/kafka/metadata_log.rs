@@ -358,11 +358,12 @@ impl KafkaState {
         let is_eligible = has_joined
             || self.broker_by_id(now.leader).is_some_and(|leader| observed.is_electable(leader));
 
+        let kept = now.replicas.iter().filter(|id| !change.removing.contains(id));
+        let target: Arc<[BrokerId]> = kept.copied().collect();
         if observed.state.is_some()
             && (previous != change || observed.assigned_replicas != now.replicas)
         {
-            let kept = now.replicas.iter().filter(|id| !change.removing.contains(id));
-            let target = kept.copied().collect();
+            let target = target.clone();
             let change = Arc::new(change);
             self.changes.push(StateChange::ReassignmentStarted { at: key, target, change });
         }
@@ -370,7 +371,7 @@ impl KafkaState {
         let elr = self.broker_keys(&now.elr);
         let last_leader = self.broker_keys(&now.last_known_elr);
         let observed = &mut self.partitions[key.index()];
-        observed.reassignment_target = None;
+        observed.reassignment_target.take_if(|earlier| *earlier != target);
         observed.elr = elr;
         observed.last_known_elr = last_leader;
 

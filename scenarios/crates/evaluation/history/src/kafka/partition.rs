@@ -38,7 +38,7 @@ pub struct ObservedPartition {
     /// the effective `min.insync.replicas`.
     pub(super) min_isr_raised: Option<(LeaderEpoch, Option<Offset>)>,
     /// The target replicas of the latest reassignment, if a ZooKeeper-mode controller started it
-    /// and no KRaft controller has stored the partition since.
+    /// and no KRaft controller has stored other replicas since.
     pub reassignment_target: Option<Arc<[BrokerId]>>,
     /// The broker that is the leader both in its own view and in ZooKeeper, in the same epoch.
     pub confirmed_leader: Option<BrokerKey>,
@@ -153,6 +153,8 @@ pub struct ObservedReplica {
     /// The ISR that the replica uses while it is the leader.
     pub isr: Option<Arc<[BrokerId]>>,
     pub isr_keys: Vec<BrokerKey>,
+    /// The number of replicas that the controller named when this replica last became the leader.
+    pub replica_count: Option<u32>,
     /// Whether the partition is blocked until ZooKeeper replies to an ISR update.
     pub isr_update_pending: bool,
     /// The offset range that was lost from the disk. Cleared once the replica has caught up again.

@@ -100,7 +100,13 @@ impl KafkaState {
     pub(super) fn on_role_event(&mut self, by: BrokerKey, event: &BrokerEvent) {
         match event {
             BrokerEvent::BecameLeader {
-                partition, topic_id, epoch, isr, high_watermark, ..
+                partition,
+                topic_id,
+                epoch,
+                isr,
+                replica_count,
+                high_watermark,
+                ..
             } => {
                 self.retire_late_replica(by, partition, *topic_id);
                 let at = self.replica_key(by, partition);
@@ -111,6 +117,7 @@ impl KafkaState {
                 let replica = partition.replica_mut(by);
                 replica.isr = Some(isr.clone());
                 replica.isr_keys = isr_keys;
+                replica.replica_count = *replica_count;
                 replica.high_watermark = *high_watermark;
                 replica.max_high_watermark = replica.max_high_watermark.max(*high_watermark);
 

@@ -604,8 +604,8 @@ declare_invariant! {
     /// replica count, which caps the setting from Kafka 3.7. It is also skipped if it is adding the
     /// missing replica to the ISR and that replica has the batch, because Kafka counts such a
     /// replica (`Partition.checkEnoughReplicasReachOffset`). In ZooKeeper mode, a leader learns of
-    /// a completed reassignment before it is stored, so it is skipped if all target replicas are in
-    /// sync.
+    /// a completed reassignment before it is stored, and then applies the cap of the target
+    /// replicas.
     MinInSyncReplicas {
         name: "min-insync-replicas",
         rule: "acks=all requires at least `min.insync.replicas` in-sync replicas.",
@@ -659,12 +659,11 @@ impl Invariant for MinInSyncReplicas {
             let joining = self.joining.get(&key).and_then(|broker| partition.replica(*broker));
             let suffices =
                 in_sync + 1 == needed && joining.is_some_and(|follower| follower.log.end() > last);
-            let is_in_sync = |id: &BrokerId| {
-                kafka.broker_by_id(*id).is_some_and(|broker| leader.isr_keys.contains(&broker))
-            };
             let target = partition.reassignment_target.as_ref();
             let is_shrinking = kafka.limits.is_min_isr_capped
-                && target.is_some_and(|target| target.iter().all(is_in_sync));
+                && target.is_some_and(|target| {
+                    leader.replica_count == Some(target.len() as u32) && in_sync >= target.len()
+                });
             let reasons = [
                 (is_shrinking, ExemptionReason::BeingRemoved),
                 (!kafka.knows_new_replicas(at), ExemptionReason::NewConfig),

@@ -316,6 +316,7 @@ impl InvariantHarness {
             epoch: LeaderEpoch(epoch),
             controller_epoch: ControllerEpoch(1),
             isr: ids(isr),
+            replica_count: None,
             partition_epoch: 0,
             log_end,
             high_watermark,

@@ -26,6 +26,7 @@ pub struct RequestedState {
     pub controller_epoch: ControllerEpoch,
     pub leader: BrokerId,
     pub isr: Arc<[BrokerId]>,
+    pub replica_count: u32,
     pub partition_epoch: i32,
 }
 
@@ -92,6 +93,7 @@ impl Partition {
             epoch,
             controller_epoch: requested.map(|state| state.controller_epoch).unwrap_or_default(),
             isr: self.isr.clone(),
+            replica_count: requested.map(|state| state.replica_count),
             partition_epoch: self.partition_epoch,
             log_end: self.epoch_start,
             high_watermark,

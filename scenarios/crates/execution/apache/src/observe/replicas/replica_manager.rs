@@ -418,6 +418,7 @@ impl ReplicaManager {
                     controller_epoch: ControllerEpoch(state.controller_epoch),
                     leader: state.leader,
                     isr: state.isr[..].into(),
+                    replica_count: state.replicas.len() as u32,
                     partition_epoch: state.partition_epoch,
                 };
                 self.requested_states.insert((name, LeaderEpoch(state.leader_epoch)), requested);
