@@ -211,6 +211,8 @@ proptest! {
             let moved = Vec::from_iter(new.iter().filter(|id| !old.contains(id)));
             prop_assert!(moved.len() <= 1 && moved.iter().all(|to| receivers.contains(to)));
             prop_assert!(old.len() == new.len() && racks(new) >= racks(old), "{old:?} {new:?}");
+            // Another rack's failure must not start to affect a partition without a spare replica.
+            prop_assert!(old.len() > 1 || old[0] % 3 == new[0] % 3, "{old:?} {new:?}");
             changed += moved.len();
             old.iter().for_each(|id| bytes[0][*id as usize] += size);
             new.iter().for_each(|id| bytes[1][*id as usize] += size);

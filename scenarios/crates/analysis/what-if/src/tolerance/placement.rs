@@ -61,7 +61,8 @@ pub fn drain_brokers(source: &SourceCluster, ids: &[i32]) -> (SourceCluster, Vec
 
 /// Moves replicas from the other brokers to `receivers`, until they have their share first of the
 /// bytes and then of the replicas. No partition moves more than one replica, and a replica leaves
-/// its failure domain only for one that the partition does not use yet.
+/// its failure domain only for one that the partition does not use yet. A partition without a spare
+/// replica keeps its zones, or the loss of another zone would start to cause an outage.
 pub fn fill_brokers(source: &SourceCluster, receivers: &[i32]) -> (SourceCluster, Vec<Move>) {
     let mut mover = Mover::new(source);
     let mut replicas = replicas_by_size(&source.cluster);
@@ -141,8 +142,10 @@ impl Mover {
 
         let others = self.others(replica);
         let is_same_domain = placer.count_beside(&[replica.broker], receiver) == 1;
+        let min_isr = self.cluster.min_insync_replicas(&self.cluster.topics[replica.topic]);
+        let may_leave_domain = !placer.has_zones || others.len() >= min_isr;
         !others.contains(&receiver)
-            && (is_same_domain || placer.count_beside(&others, receiver) == 0)
+            && (is_same_domain || may_leave_domain && placer.count_beside(&others, receiver) == 0)
     }
 
     /// Repeatedly moves a replica from the most loaded broker to the least loaded receiver, unless
