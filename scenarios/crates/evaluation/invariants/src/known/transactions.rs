@@ -23,6 +23,9 @@ pub(super) struct TransactionCauses {
     /// The entries of `unfinished` that a coordinator knows only from loading a log tail, which may
     /// not be committed.
     only_loaded: SortedSet<Participant>,
+    /// The former entries of `unfinished` that a coordinator did not find when it loaded the log
+    /// before it was confirmed as the leader. A loss of records is detected only afterwards.
+    not_loaded: SortedSet<Participant>,
     /// The participants that were unfinished when `__transaction_state` lost records, or that one
     /// coordinator loaded from an uncommitted log tail and the next did not find. An entry is
     /// removed when a coordinator again has the participant in an ongoing transaction.
@@ -125,6 +128,14 @@ impl TransactionCauses {
                 }
 
                 if stored.is_loaded {
+                    if let Some(log) = kafka.transaction_state_partition(&stored.id)
+                        && kafka.partition(log).confirmed_leader != Some(stored.by)
+                    {
+                        let missing = self.unfinished.iter().filter(|(id, partition)| {
+                            *id == producer && !stored.partitions.contains(partition)
+                        });
+                        self.not_loaded.extend(missing.copied());
+                    }
                     self.forgotten
                         .extend(self.only_loaded.iter().copied().filter(|(id, _)| *id == producer));
                     let loaded = stored.partitions.iter().map(|partition| (producer, *partition));
@@ -133,6 +144,7 @@ impl TransactionCauses {
                     );
                 } else {
                     self.only_loaded.retain(|(id, _)| *id != producer);
+                    self.not_loaded.retain(|(id, _)| *id != producer);
                 }
 
                 self.unfinished.retain(|(id, _)| *id != producer);
@@ -152,7 +164,8 @@ impl TransactionCauses {
             StateChange::RecordsLost { index, .. } => {
                 let loss = &kafka.losses()[*index];
                 if *loss.topic == *TRANSACTION_STATE && loss.cause.is_some() {
-                    self.forgotten.extend(self.unfinished.iter().copied());
+                    self.forgotten
+                        .extend(self.unfinished.iter().chain(self.not_loaded.iter()).copied());
                     self.producers_before_loss.clone_from(&self.producers);
                 }
             }
