@@ -26,7 +26,10 @@ pub(super) struct TransactionCauses {
     /// The former entries of `unfinished` that a coordinator did not find when it loaded the log
     /// before it was confirmed as the leader. A loss of records is detected only afterwards.
     not_loaded: SortedSet<Participant>,
-    /// The participants that were unfinished when `__transaction_state` lost records, or that one
+    /// For each producer id, its partition of `__transaction_state` and the end of that log when
+    /// its state was last committed. A loss that starts there or later leaves the state intact.
+    stored_before: SortedMap<i64, (i32, Offset)>,
+    /// The participants that were unfinished when their producer's state was lost, or that one
     /// coordinator loaded from an uncommitted log tail and the next did not find. An entry is
     /// removed when a coordinator again has the participant in an ongoing transaction.
     forgotten: SortedSet<Participant>,
@@ -127,10 +130,10 @@ impl TransactionCauses {
                     _ => {}
                 }
 
+                let state_log =
+                    kafka.transaction_state_partition(&stored.id).map(|key| kafka.partition(key));
                 if stored.is_loaded {
-                    if let Some(log) = kafka.transaction_state_partition(&stored.id)
-                        && kafka.partition(log).confirmed_leader != Some(stored.by)
-                    {
+                    if state_log.is_some_and(|log| log.confirmed_leader != Some(stored.by)) {
                         let missing = self.unfinished.iter().filter(|(id, partition)| {
                             *id == producer && !stored.partitions.contains(partition)
                         });
@@ -145,6 +148,12 @@ impl TransactionCauses {
                 } else {
                     self.only_loaded.retain(|(id, _)| *id != producer);
                     self.not_loaded.retain(|(id, _)| *id != producer);
+                    if let Some(log) = state_log
+                        && let Some(replica) = log.replica(stored.by)
+                    {
+                        self.stored_before
+                            .insert(producer, (log.name.partition, replica.log.end()));
+                    }
                 }
 
                 self.unfinished.retain(|(id, _)| *id != producer);
@@ -164,8 +173,13 @@ impl TransactionCauses {
             StateChange::RecordsLost { index, .. } => {
                 let loss = &kafka.losses()[*index];
                 if *loss.topic == *TRANSACTION_STATE && loss.cause.is_some() {
-                    self.forgotten
-                        .extend(self.unfinished.iter().chain(self.not_loaded.iter()).copied());
+                    let is_state_lost = |(producer, _): &Participant| {
+                        self.stored_before.get(producer).is_some_and(|(partition, end)| {
+                            *partition == loss.partition && loss.first_offset < *end
+                        })
+                    };
+                    let open = self.unfinished.iter().chain(self.not_loaded.iter());
+                    self.forgotten.extend(open.copied().filter(is_state_lost));
                     self.producers_before_loss.clone_from(&self.producers);
                 }
             }
