@@ -119,6 +119,13 @@ pub fn rehearse(
     if request.is_rolling() {
         findings.notes.extend(capacity::describe_grace_period(&cluster, tool));
     }
+    if matches!(operation, Operation::Add(_)) && states.moves().is_empty() {
+        findings.notes.push(
+            "the plan moves no replica. It can move only those that the input lists, and a \
+             partition keeps its zones unless it has more replicas than `min.insync.replicas`"
+                .to_owned(),
+        );
+    }
 
     let subject = match &operation {
         Operation::Add(receivers) if cluster.new_nodes.is_empty() => Some(&*receivers[0]),

@@ -300,8 +300,8 @@ impl Writer<'_> {
                      finds any, take a snapshot and plan again; the runbook will then include the \
                      reassignment."
                 ),
-                _ => "The input shows no replica that can be moved. Take a snapshot, and run \
-                      `plan add --count 0` on it."
+                _ => "The plan moves no replica. Unless its input was a snapshot, take one, and \
+                      run `plan add --count 0` on it."
                     .to_owned(),
             })];
         };

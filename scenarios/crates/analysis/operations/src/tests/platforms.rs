@@ -1,6 +1,7 @@
 //! The verdict and the runbook for each platform, version and setting.
 
 use report::run::Verdict;
+use report::style::Style;
 
 use super::properties::gate;
 use super::{all_text, options, plan, set, source, try_plan, upgrade};
@@ -480,6 +481,25 @@ fn brokers_are_added_in_the_terms_of_each_platform() {
     assert!(try_plan(&source(&[("kafka.yaml", &combined)]), &PlanRequest::Add(1)).is_err());
     let report = on_compose("7.9.0", "", &PlanRequest::Add(1));
     assert_says(&report, Verdict::Pass, &["service of k3 for k4", "+  KAFKA_BROKER_ID: \"4\""]);
+}
+
+#[test]
+#[ignore = "full suite"]
+fn a_rebalance_says_why_it_moves_nothing() {
+    let snapshot = |min_isr: u32| {
+        let mut text = format!(
+            "rehearsal-snapshot: 2\nkafka-version: '4.1'\ncontrollers: [{{ id: 7 }}]\n\
+             brokers: [{{ id: 1, rack: a }}, {{ id: 2, rack: b }}, {{ id: 3, rack: c }}]\n\
+             topics:\n- name: sales\n  settings: {{ min.insync.replicas: {min_isr} }}\n  \
+             partitions:\n"
+        );
+        text += &"  - { leader: 1, replicas: [1, 2], isr: [1, 2], bytes: 1000000 }\n".repeat(6);
+        source(&[("cluster.yaml", &text)])
+    };
+    for (min_isr, keeps_zones) in [(1, false), (2, true)] {
+        let text = plan(&snapshot(min_isr), &PlanRequest::Add(0)).to_text(&Style::default());
+        assert_eq!(text.contains("the plan moves no replica"), keeps_zones, "{text}");
+    }
 }
 
 /// Four brokers with disks of 1 TB, and four partitions of this many GB, each on three brokers.
