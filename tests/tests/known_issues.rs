@@ -39,6 +39,7 @@ fn scenario_of(issue: KnownIssue) -> &'static str {
         RecoveryDeletesLog => "committed-metadata-truncated--restart-on-a-full-disk",
         TruncationHidesVoterChange => "one-voter-change-at-a-time--voters-skipped-after-truncation",
         UnattachedBrokerCrashes => "recovery--unattached-broker-crashes",
+        RemovedLeaderStays => "recovery--removed-leader-stays",
         OnlyVoterCommitsBeforeFlush => "committed-metadata-lost--only-voter-loses-power",
         EpochReusedAfterPowerLoss => "replicas-agree--same-epoch-after-power-loss",
         FirstStateAbandoned => "partition-gets-leader--initial-state-response-lost",
@@ -371,6 +372,19 @@ fn a_single_voter_that_loses_flushed_metadata_has_no_known_issue() {
     assert!(
         run.violations.iter().any(|violation| violation.invariant == "committed-metadata-lost")
     );
+    assert_eq!(run.accepted, []);
+}
+
+/// With this injected bug, the leader also keeps leading, although no request has timed out.
+#[test]
+#[ignore = "full suite"]
+fn a_leader_that_stays_after_an_acknowledged_removal_has_no_known_issue() {
+    let injected_bug =
+        "[cluster]\nkraft-mechanisms = { injected-bugs = ['answers-voter-change-before-commit'] }";
+    let source = source_of(scenario_of(KnownIssue::RemovedLeaderStays));
+    let run = run_accepting(&source.replace("[cluster]", injected_bug), "*");
+    let is_fenced = |violation: &Violation| violation.message.ends_with("kafka-1 is fenced");
+    assert!(run.violations.iter().any(is_fenced), "{}", problems(&run));
     assert_eq!(run.accepted, []);
 }
 

@@ -49,6 +49,9 @@ pub struct RaftReplica {
     /// Whether the last process exited with [`UNATTACHED_FETCH_ERROR`], and the replica has not
     /// followed a leader since.
     pub has_crashed_unattached: bool,
+    /// Whether the replica removed itself from the voters in its current term as the leader, and
+    /// has not acknowledged the request.
+    pub has_unacknowledged_removal: bool,
 }
 
 impl RaftReplica {
@@ -180,6 +183,7 @@ impl RaftState {
             has_recovered: false,
             is_timer_stalled: false,
             has_crashed_unattached: false,
+            has_unacknowledged_removal: false,
         };
         self.replicas.insert(node, replica);
     }
@@ -219,6 +223,7 @@ impl RaftState {
                 if replica.state != Some(*role) || replica.epoch != election.epoch {
                     replica.state_since = now;
                     replica.appends_since = None;
+                    replica.has_unacknowledged_removal = false;
                 }
                 replica.state = Some(*role);
                 replica.has_crashed_unattached &= *role == RaftRole::Unattached;
@@ -258,7 +263,11 @@ impl RaftState {
                     return self.commit(node, self.prefix(end, *offset));
                 }
             }
-            RaftEvent::VotersChanged { voters, .. } => replica.voters = voters[..].into(),
+            RaftEvent::VotersChanged { voters, .. } => {
+                replica.has_unacknowledged_removal |= replica.leads() && !replica.is_one_of(voters);
+                replica.voters = voters[..].into();
+            }
+            RaftEvent::VoterChangeAcknowledged => replica.has_unacknowledged_removal = false,
             RaftEvent::ForcedStandalone => {
                 self.has_lost_metadata |= !self.contains(end, self.committed);
             }

@@ -439,6 +439,18 @@ known_issues! {
             leader first.",
         evidence: Evidence::SeenOnKafkaJars(&["3.9.2", "4.1.2", "4.4.0"]),
     }
+    RemovedLeaderStays {
+        name: "removed-leader-stays",
+        what_happens: "If the quorum leader's own removal commits after the request has timed \
+            out, it keeps leading. Brokers look for its address only among the voters, so a \
+            broker that reconnects stays fenced.",
+        affects: "Kafka 3.9 and later with a dynamic quorum",
+        releases: SINCE_3_9,
+        triggers: &[DynamicQuorum],
+        source: "RemoveVoterHandler.highWatermarkUpdated, RaftControllerNodeProvider",
+        workaround: "Stop the removed controller.",
+        evidence: Evidence::SeenOnKafkaJars(&["4.0.0", "4.4.0"]),
+    }
     OnlyVoterCommitsBeforeFlush {
         name: "only-voter-commits-before-flush",
         what_happens: "A KRaft leader advances its own end offset before it flushes the log. If \

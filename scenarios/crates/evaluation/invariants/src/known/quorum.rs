@@ -25,6 +25,9 @@ pub(super) fn explain(
         {
             return Some(KnownIssue::UnattachedBrokerCrashes);
         }
+        Anomaly::NotRegistered(node) if follows_removed_leader(*node, history, world) => {
+            return Some(KnownIssue::RemovedLeaderStays);
+        }
         Anomaly::NotRegistered(node)
         | Anomaly::NotServing(node)
         | Anomaly::NotInIsr(node, _)
@@ -38,6 +41,18 @@ pub(super) fn explain(
         _ => false,
     };
     is_cause.then_some(KnownIssue::BrokerAheadOfQuorum)
+}
+
+/// Returns `true` if a running broker follows a leader that it knows to be no voter any more, and
+/// that leader has not acknowledged its own removal.
+fn follows_removed_leader(node: NodeId, history: &History, world: &dyn WorldQuery) -> bool {
+    let raft = &history.raft;
+    let leader = raft.leader(world).and_then(|leader| raft.replica(leader));
+    let (Some(broker), Some(leader)) = (raft.replica(node), leader) else { return false };
+    world.is_up(node)
+        && leader.has_unacknowledged_removal
+        && broker.leader == Some(leader.id)
+        && !leader.is_one_of(&broker.voters)
 }
 
 /// Returns `true` if a broker is in a later epoch than the quorum leader, and so is a controller
