@@ -10,6 +10,7 @@ use serde_json::json;
 
 use crate::client::{workload_named, workload_names};
 use crate::condition::{self, StatedCondition};
+pub use crate::coverage_points::COVERAGE_POINTS;
 use crate::file_context::{FileContext, Located};
 use crate::keys::Keys;
 use crate::known_issue::KnownIssue;
@@ -267,85 +268,6 @@ impl LossCause {
         self == allowed || (self, allowed) == (Self::LastReplica, Self::LostDiskData)
     }
 }
-
-/// The coverage points that `sometimes` and a step's `on` trigger can name. They are derived from
-/// node and client events.
-pub const COVERAGE_POINTS: [&str; 74] = [
-    "elected",
-    "leader-established",
-    "truncated",
-    "snapshot-installed",
-    "snapshot-taken",
-    "synchronised-by-diff",
-    "synchronised-by-trunc",
-    "synchronised-by-snap",
-    "session-expired",
-    "refused-to-start",
-    "client-refused",
-    "role-lost",
-    "client-expired",
-    "session-resumed",
-    "watch-fired",
-    "connection-loss",
-    "check-quorum-failed",
-    "vote-granted",
-    "metadata-snapshot-taken",
-    "metadata-truncated",
-    "metadata-snapshot-fetched",
-    "controller-elected",
-    "controller-resigned",
-    "logs-loaded",
-    "broker-registered",
-    "shutdown-begun",
-    "became-leader",
-    "became-follower",
-    "isr-write-begun",
-    "isr-written",
-    "reassignment-begun",
-    "groups-loaded",
-    "join-received",
-    "rebalance-begun",
-    "generation-begun",
-    "commit-accepted",
-    "transaction-loaded",
-    "transaction-prepared",
-    "marker-written",
-    "transaction-ending",
-    "segment-rolled",
-    "unclean-election",
-    "preferred-election",
-    "leader-elected",
-    "replica-truncated",
-    "isr-write-refused",
-    "partition-frozen",
-    "handlers-exhausted",
-    "control-request-refused",
-    "corrupt-records",
-    "log-compacted",
-    "log-dir-failed",
-    "produce-retried",
-    "produce-given-up",
-    "position-reset",
-    "corrupt-batch-seen",
-    "migration-claimed",
-    "migration-copy-ends",
-    "registration-refused",
-    "reassignment-completed",
-    "isr-write-conflicted",
-    "producer-state-removed",
-    "transaction-timed-out",
-    "transactional-id-expired",
-    "member-expired",
-    "heartbeat-while-loading",
-    "offsets-expired",
-    "voter-change-acknowledged",
-    "follower-lost",
-    "moved-session-rejected",
-    "expired-session-rejected",
-    "poll-timer-expired",
-    "end-txn-abandoned",
-    "leader-hint-followed",
-];
 
 /// The end of an outage.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -248,6 +248,21 @@ impl<'t> Lexer<'t> {
     }
 }
 
+/// Keywords that cannot be used as names.
+pub(crate) const RESERVED: [&str; 11] = [
+    "start",
+    "end",
+    "clients",
+    "all",
+    "any",
+    "is",
+    "not",
+    "brokers",
+    "controller",
+    "controllers",
+    "nobody",
+];
+
 /// Whether `text` is a single name, number or keyword.
 pub fn is_word(text: &str) -> bool {
     text != "-" && text.starts_with(is_word_letter) && token_length(text) == text.len()

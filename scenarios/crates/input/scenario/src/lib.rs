@@ -51,6 +51,7 @@ pub mod cluster_query;
 pub mod cluster_section;
 mod commands;
 pub mod condition;
+mod coverage_points;
 mod directory;
 pub mod expect;
 mod file_context;

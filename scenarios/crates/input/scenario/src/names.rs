@@ -17,6 +17,7 @@ use crate::client::ClientWorkload;
 use crate::cluster_section::{ServerSource, nodes_matching};
 use crate::file_context::{FileContext, Located, Span};
 use crate::generated_nodes::ServerLists;
+use crate::lexer::RESERVED;
 use crate::references::{self, NameReference, Owner, ReferenceKind};
 use crate::request::DefaultSenders;
 use crate::selector::{NameKind, NodeState, Selector, is_pattern, is_zone, matches_pattern};
@@ -361,21 +362,6 @@ fn topics(scenario: &Scenario, cluster: &Cluster) -> SortedMap<String, Option<i3
     }
     topics
 }
-
-/// Keywords that cannot be used as names.
-pub(crate) const RESERVED: [&str; 11] = [
-    "start",
-    "end",
-    "clients",
-    "all",
-    "any",
-    "is",
-    "not",
-    "brokers",
-    "controller",
-    "controllers",
-    "nobody",
-];
 
 /// What an id names.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 
 use crate::action::{Action, ActionKind};
 use crate::condition::{self, StatedCondition};
-use crate::expect::COVERAGE_POINTS;
+use crate::coverage_points::COVERAGE_POINTS;
 use crate::file_context::{Located, Span};
 use crate::request::{self, RequestEntry};
 use crate::table_reader::{TableReader, describe};

@@ -10,8 +10,7 @@ use crate::condition::{
     Aggregation, CLUSTER_NUMBERS, ClientMetric, ComparisonOperator, Condition, NumericExpr,
     PartitionMetric, Predicate,
 };
-use crate::lexer::is_word;
-use crate::names::RESERVED;
+use crate::lexer::{RESERVED, is_word};
 use crate::selector::{NameKind, NodeState, QuorumName, Role, Selector, is_zone};
 use crate::table_reader::keyword_of;
 
