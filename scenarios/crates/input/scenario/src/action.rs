@@ -14,7 +14,7 @@ use crate::admin::AdminAction;
 use crate::node_change::NodeChange;
 use crate::roll::{self, Roll};
 use crate::selector::Selector;
-use crate::time;
+use crate::syntax::time;
 use crate::tool::Tool;
 
 /// A step's action and the nodes that it targets.

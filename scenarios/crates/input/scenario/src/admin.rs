@@ -12,13 +12,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::client_checks::check_bootstrap;
 use crate::client_reader::read_bootstrap;
-use crate::file_context::Located;
-use crate::keys::Keys;
-use crate::limits;
 use crate::node_change::{check_release, read_release};
 use crate::selector::partition_named;
-use crate::table_reader::{TableReader, read_expected_output};
-use crate::table_writer::{Table, Value};
+use crate::syntax::file_context::Located;
+use crate::syntax::keys::Keys;
+use crate::syntax::limits;
+use crate::syntax::table_reader::{TableReader, read_expected_output};
+use crate::syntax::table_writer::{Table, Value};
 use crate::topic::{self, SettingsOf};
 
 /// One execution of an admin tool.

@@ -13,12 +13,12 @@ use crate::application_contract::{self, Contract};
 use crate::application_io::{
     CALL_ACTIONS, CallFault, Dependency, HttpInput, InvalidSyntax, Sample,
 };
-use crate::file_context::{FileContext, Located, NOWHERE};
-use crate::keys::Keys;
-use crate::limits;
 use crate::postgres_template::PostgresTemplate;
-use crate::table_reader::{self, TableReader, keyword_of};
-use crate::table_writer::{Table, Value};
+use crate::syntax::file_context::{FileContext, Located, NOWHERE};
+use crate::syntax::keys::Keys;
+use crate::syntax::limits;
+use crate::syntax::table_reader::{self, TableReader, keyword_of};
+use crate::syntax::table_writer::{Table, Value};
 
 /// The `[application]` table. The `keys` function in this module describes each field.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

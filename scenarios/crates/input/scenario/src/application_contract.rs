@@ -8,10 +8,10 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::keys::Keys;
+use crate::syntax::keys::Keys;
 
-use crate::table_reader::{self, TableReader};
-use crate::table_writer::{Table, Value};
+use crate::syntax::table_reader::{self, TableReader};
+use crate::syntax::table_writer::{Table, Value};
 
 /// The `[application.contract]` table. Its `Display` form is that table in TOML.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

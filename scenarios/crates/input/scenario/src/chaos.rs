@@ -4,11 +4,11 @@
 
 use machine::Duration;
 
-use crate::keys::Keys;
-use crate::limits;
 use crate::selector::{self, Selector};
-use crate::table_reader::{TableReader, keyword_of, keywords_schema, text};
-use crate::table_writer::{Table, Value};
+use crate::syntax::keys::Keys;
+use crate::syntax::limits;
+use crate::syntax::table_reader::{TableReader, keyword_of, keywords_schema, text};
+use crate::syntax::table_writer::{Table, Value};
 
 /// The `[chaos]` table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -6,8 +6,8 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::table_reader::TableReader;
-use crate::table_writer::Value;
+use crate::syntax::table_reader::TableReader;
+use crate::syntax::table_writer::Value;
 
 const KAFKA_GROUP: &str = "org.apache.kafka";
 

@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 pub use zookeeper::workload::GivesUp;
 
 use crate::client_properties::{ClientProperties, ClientProperty, PropertyValues};
-use crate::file_context::Located;
 use crate::java::JavaProgram;
-use crate::limits;
 use crate::selector::Selector;
+use crate::syntax::file_context::Located;
+use crate::syntax::limits;
 
 /// A client as declared in the scenario file.
 #[derive(Clone, Debug, PartialEq, Eq)]

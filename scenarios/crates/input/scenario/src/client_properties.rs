@@ -9,8 +9,8 @@ use std::ops::RangeInclusive;
 use machine::{Duration, SortedMap};
 use serde::{Deserialize, Serialize};
 
-use crate::table_reader::TableReader;
-use crate::table_writer::{Table, Value};
+use crate::syntax::table_reader::TableReader;
+use crate::syntax::table_writer::{Table, Value};
 
 /// The properties that name plug-ins, which may have properties of their own.
 pub const PLUG_IN_PROPERTIES: [&str; 2] = ["interceptor.classes", "metric.reporters"];

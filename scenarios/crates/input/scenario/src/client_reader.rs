@@ -9,12 +9,13 @@ use toml::de::{DeTable, DeValue};
 
 use crate::client_config_reader::{CONSUMER, PRODUCER, PropertyNames, read_with};
 use crate::client_properties::ClientProperties;
-use crate::file_context::{FileContext, NOWHERE};
-use crate::keys::Keys;
 use crate::selector::{self};
-use crate::table_reader::{TableReader, describe, int32};
-use crate::table_writer::{Table, Value};
-use crate::{client_checks, java, limits, topic};
+use crate::syntax::file_context::{FileContext, NOWHERE};
+use crate::syntax::keys::Keys;
+use crate::syntax::limits;
+use crate::syntax::table_reader::{TableReader, describe, int32};
+use crate::syntax::table_writer::{Table, Value};
+use crate::{client_checks, java, topic};
 
 use crate::client::{
     Acks, CONSUMER_PROPERTIES, ClientEntry, ClientWorkload, ConsumerWorkload, GIVES_UP, INTERVAL,
@@ -580,7 +581,7 @@ fn write_producer(produce: &ProducerWorkload) -> Table {
     let mut table = Table::from_iter([("topic", &produce.topic)]);
     // A consumer's `output` producer has no interval.
     if ![Duration::ZERO, INTERVAL].contains(&produce.every) {
-        if let Some(rate) = crate::time::format_rate(produce.every) {
+        if let Some(rate) = crate::syntax::time::format_rate(produce.every) {
             table.set("rate", Value::text(rate));
         } else {
             table.set("every", produce.every);

@@ -18,16 +18,17 @@ pub use crate::generated_nodes::{ControllerLayout, ServerLists, add_voters, clie
 pub use crate::mechanisms::MechanismOverrides;
 
 use crate::classpath::{self, ClasspathEntry};
-use crate::file_context::{FileContext, Located, Span};
 use crate::generated_nodes::{self, set_property};
 use crate::kafka_variant::KafkaVariant;
-use crate::keys::Keys;
 use crate::selector::matches_pattern;
-use crate::table_reader::{self, TableReader, keyword_of};
-use crate::table_writer::{Table, Value};
-use crate::time::DurationRange;
+use crate::syntax::file_context::{FileContext, Located, Span};
+use crate::syntax::keys::Keys;
+use crate::syntax::limits;
+use crate::syntax::table_reader::{self, TableReader, keyword_of};
+use crate::syntax::table_writer::{Table, Value};
+use crate::syntax::time::DurationRange;
 use crate::topic::{self, SettingsOf};
-use crate::{limits, quorum_changes, versions, zoo_cfg};
+use crate::{quorum_changes, versions, zoo_cfg};
 
 pub type ZooKeeperOverrides = MechanismOverrides<zookeeper::mechanism::Mechanisms>;
 pub type KRaftOverrides = MechanismOverrides<kraft::mechanism::Mechanisms>;

@@ -6,7 +6,7 @@ use report::style::escape_control_chars;
 
 use crate::application::Application;
 use crate::application_secrets::Secrets;
-use crate::file_context::FileContext;
+use crate::syntax::file_context::FileContext;
 use crate::{Scenario, ScenarioError};
 
 /// Lists everything that determines which code runs, including variables such as `LD_PRELOAD`.

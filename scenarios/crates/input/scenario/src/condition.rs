@@ -36,9 +36,9 @@ use zookeeper::client::SessionState;
 use crate::cluster_query::{
     ClusterQuery, GroupMetric, MigrationMetric, MigrationPhase, ProducerMetric,
 };
-use crate::file_context::{FileContext, Located, Span, is_in_file};
-use crate::lexer::{Lexer, Parse, SyntaxError, is_word, parse_text};
 use crate::selector::{self, NameKind, NodeState, QuorumName, Selector};
+use crate::syntax::file_context::{FileContext, Located, Span, is_in_file};
+use crate::syntax::lexer::{Lexer, Parse, SyntaxError, is_word, parse_text};
 
 /// A condition together with its text in the scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,9 +3,9 @@
 use cluster::Cluster;
 use machine::SortedSet;
 
-use crate::file_context::FileContext;
 use crate::model::Scenario;
 use crate::names::ScenarioNames;
+use crate::syntax::file_context::FileContext;
 use crate::verbs;
 
 /// Reports the steps that name a directory which one of their nodes does not have.

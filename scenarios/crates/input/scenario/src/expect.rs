@@ -11,14 +11,14 @@ use serde_json::json;
 use crate::client::{workload_named, workload_names};
 use crate::condition::{self, StatedCondition};
 pub use crate::coverage_points::COVERAGE_POINTS;
-use crate::file_context::{FileContext, Located};
-use crate::keys::Keys;
 use crate::known_issue::KnownIssue;
-use crate::lexer::{Lexer, Parse, SyntaxError, parse_text};
 use crate::selector::{self, Selector, parse_clients};
-use crate::table_reader::{TableReader, keyword_of, string_or_table, text};
-use crate::table_writer::{Table, Value};
-use crate::time::{self, DurationRange, TimePoint, Window};
+use crate::syntax::file_context::{FileContext, Located};
+use crate::syntax::keys::Keys;
+use crate::syntax::lexer::{Lexer, Parse, SyntaxError, parse_text};
+use crate::syntax::table_reader::{TableReader, keyword_of, string_or_table, text};
+use crate::syntax::table_writer::{Table, Value};
+use crate::syntax::time::{self, DurationRange, TimePoint, Window};
 
 /// A condition and the window in which it is expected.
 pub type WindowedCondition = (StatedCondition, Located<Window>);

@@ -7,10 +7,10 @@ use kafka_client::GroupProtocol;
 
 use crate::action::ActionKind;
 use crate::client::{ClientEntry, ClientWorkload, ConsumerWorkload};
-use crate::file_context::FileContext;
 use crate::model::Scenario;
 use crate::selector::Selector;
 use crate::step::StepTime;
+use crate::syntax::file_context::FileContext;
 
 impl Scenario {
     /// Returns this scenario with one client per group member, and with the new members as the

@@ -5,9 +5,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::classpath::{self, ClasspathEntry};
-use crate::keys::Keys;
-use crate::table_reader::{TableReader, entries, read_expected_output, settings, string, text};
-use crate::table_writer::{Table, Value};
+use crate::syntax::keys::Keys;
+use crate::syntax::table_reader::{
+    TableReader, entries, read_expected_output, settings, string, text,
+};
+use crate::syntax::table_writer::{Table, Value};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

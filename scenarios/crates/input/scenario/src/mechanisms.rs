@@ -13,8 +13,8 @@ use serde::de::{self, DeserializeOwned, IntoDeserializer};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
-use crate::file_context::{FileContext, Located};
-use crate::table_reader::{SpannedValue, TableReader, entries, list, look_up, text};
+use crate::syntax::file_context::{FileContext, Located};
+use crate::syntax::table_reader::{SpannedValue, TableReader, entries, list, look_up, text};
 
 /// The key that lists injected bugs in a table such as `kafka-mechanisms`.
 pub(crate) const INJECTED: &str = "injected-bugs";

@@ -11,9 +11,9 @@ use crate::chaos::ChaosSection;
 use crate::client::ClientEntry;
 use crate::cluster_section::{self, ClusterSection};
 use crate::expect::Expectations;
-use crate::file_context::{Located, Source};
 use crate::java::JavaProgram;
 use crate::step::StepEntry;
+use crate::syntax::file_context::{Located, Source};
 
 /// A cluster, its clients, a timeline and expectations.
 ///

@@ -11,10 +11,10 @@ use machine::SortedMap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::file_context::{FileContext, Located, Span};
 use crate::generated_nodes::set_property;
-use crate::table_reader::{TableReader, look_up};
-use crate::table_writer::{Table, Value};
+use crate::syntax::file_context::{FileContext, Located, Span};
+use crate::syntax::table_reader::{TableReader, look_up};
+use crate::syntax::table_writer::{Table, Value};
 use crate::topic::SettingsOf;
 use crate::{versions, zoo_cfg};
 

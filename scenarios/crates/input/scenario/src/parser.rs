@@ -8,10 +8,10 @@ use toml::de::{DeTable, DeValue};
 
 use crate::application::ApplicationOverrides;
 use crate::cluster_section::{self, ClusterSection};
-use crate::file_context::{FileContext, Located, NOWHERE};
 use crate::model::Scenario;
 use crate::names::IdKind;
-use crate::table_reader::TableReader;
+use crate::syntax::file_context::{FileContext, Located, NOWHERE};
+use crate::syntax::table_reader::TableReader;
 use crate::{application, chaos, client_reader, expect, names, step, validation};
 
 /// Parses and validates a scenario. Returns all errors, ordered by location.

@@ -29,7 +29,7 @@ use crate::java::JavaProgram;
 use crate::names::ScenarioNames;
 use crate::selector::Selector;
 use crate::step::{StepEntry, StepTime};
-use crate::time::{Anchor, TimePoint};
+use crate::syntax::time::{Anchor, TimePoint};
 use crate::tool::Tool;
 
 /// A scenario that is ready to run on one cluster with one seed.

@@ -8,9 +8,9 @@ use report::run::Run;
 
 use crate::application_secrets::Secrets;
 use crate::cluster_section::{ServerLists, ServerSource};
-use crate::file_context::Located;
 use crate::kafka_variant::KafkaVariant;
-use crate::table_reader::toml_string;
+use crate::syntax::file_context::Located;
+use crate::syntax::table_reader::toml_string;
 use crate::target_cluster::cluster_files;
 use crate::{Scenario, ScenarioError};
 

@@ -11,12 +11,12 @@ use crate::client::{ClientEntry, ClientWorkload, KnownServers, ProducerWorkload,
 use crate::cluster_query::{MigrationMetric, ProducerMetric};
 use crate::condition::{ClientMetric, Condition, NumericExpr, Predicate, StatedCondition};
 use crate::expect::{Expectations, OutageEnd};
-use crate::file_context::{Located, NOWHERE, Source, Span, is_in_file};
 use crate::model::Scenario;
 use crate::selector::{NameKind, NodeState, QuorumName, Role, Selector};
 use crate::step::{StepEntry, StepTime};
-use crate::table_reader::keyword_of;
-use crate::time::{Anchor, TimePoint, Window};
+use crate::syntax::file_context::{Located, NOWHERE, Source, Span, is_in_file};
+use crate::syntax::table_reader::keyword_of;
+use crate::syntax::time::{Anchor, TimePoint, Window};
 
 /// A use of a name.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,10 +6,10 @@ use kafka_proxy::{Moment, RequestFault, RequestPattern, errors};
 use kafka_wire::{Api, error};
 use machine::{Duration, Instant};
 
-use crate::file_context::Located;
-use crate::limits;
-use crate::table_reader::TableReader;
-use crate::table_writer::Table;
+use crate::syntax::file_context::Located;
+use crate::syntax::limits;
+use crate::syntax::table_reader::TableReader;
+use crate::syntax::table_writer::Table;
 
 /// The APIs that brokers send to other servers, and that clients never use.
 const SERVER_APIS: [Api; 11] = [

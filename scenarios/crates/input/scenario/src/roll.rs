@@ -4,9 +4,9 @@
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 
-use crate::keys::{Key, Keys};
-use crate::table_reader::{TableReader, keyword_of, look_up};
-use crate::table_writer::Table;
+use crate::syntax::keys::{Key, Keys};
+use crate::syntax::table_reader::{TableReader, keyword_of, look_up};
+use crate::syntax::table_writer::Table;
 
 /// A condition that a tool waits for before stopping a node or after starting it. A ready node is
 /// not necessarily in sync.

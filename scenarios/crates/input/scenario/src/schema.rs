@@ -8,7 +8,7 @@
 use broker::config;
 use serde_json::{Value, json};
 
-use crate::table_reader::describe;
+use crate::syntax::table_reader::describe;
 use crate::topic::settings_schema;
 
 /// The committed schema: indented JSON with a trailing newline.

@@ -33,9 +33,9 @@ use serde::{Deserialize, Serialize};
 pub use crate::cluster_query::NodeState;
 
 use crate::cluster_query::ClusterQuery;
-use crate::file_context::{FileContext, Located, Span};
-use crate::lexer::{Lexer, Parse, SyntaxError};
-use crate::table_reader::TableReader;
+use crate::syntax::file_context::{FileContext, Located, Span};
+use crate::syntax::lexer::{Lexer, Parse, SyntaxError};
+use crate::syntax::table_reader::TableReader;
 
 /// A selector of nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

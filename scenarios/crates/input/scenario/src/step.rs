@@ -10,11 +10,11 @@ use serde_json::Value as Json;
 use crate::action::{Action, ActionKind};
 use crate::condition::{self, StatedCondition};
 use crate::coverage_points::COVERAGE_POINTS;
-use crate::file_context::{Located, Span};
 use crate::request::{self, RequestEntry};
-use crate::table_reader::{TableReader, describe};
-use crate::table_writer::{Table, Value};
-use crate::time::{self, Anchor, TimePoint, Window};
+use crate::syntax::file_context::{Located, Span};
+use crate::syntax::table_reader::{TableReader, describe};
+use crate::syntax::table_writer::{Table, Value};
+use crate::syntax::time::{self, Anchor, TimePoint, Window};
 use crate::verbs::{self, VERBS};
 
 /// A step as written in the scenario. Comparisons ignore its location.

@@ -2,7 +2,7 @@
 
 use crate::Scenario;
 use crate::step::StepEntry;
-use crate::time::{Anchor, TimePoint};
+use crate::syntax::time::{Anchor, TimePoint};
 use machine::SortedMap;
 
 /// The bounds of a time that can differ between runs, in µs.

@@ -8,8 +8,8 @@ use cluster::{Cluster, ImportOptions};
 use import::import_files_with;
 
 use crate::cluster_section::{ClusterSection, ServerSource};
-use crate::file_context::NOWHERE;
 use crate::kafka_variant::KafkaVariant;
+use crate::syntax::file_context::NOWHERE;
 use crate::{Scenario, ScenarioError};
 
 /// The cluster a scenario runs on.

@@ -8,12 +8,12 @@ use crate::action::ActionKind;
 use crate::cluster_section::ServerSource;
 use crate::condition::Condition;
 use crate::expect::{ExpectedOutage, OutageEnd};
-use crate::file_context::{DiagnosticBuilder, FileContext, Located, Span};
 use crate::names::ScenarioNames;
 use crate::selector::Selector;
 use crate::step::{StepEntry, StepTime};
 use crate::step_times::StepTimes;
-use crate::time::Window;
+use crate::syntax::file_context::{DiagnosticBuilder, FileContext, Located, Span};
+use crate::syntax::time::Window;
 use machine::SortedSet;
 
 /// Checks the times of all steps and expectations.

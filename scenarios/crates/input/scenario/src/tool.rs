@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::java::{JavaProgram, invocation_keys};
-use crate::keys::Keys;
-use crate::table_reader::{TableReader, look_up};
-use crate::table_writer::Table;
+use crate::syntax::keys::Keys;
+use crate::syntax::table_reader::{TableReader, look_up};
+use crate::syntax::table_writer::Table;
 
 /// The name of each script, and its main classes from the newest release to the oldest.
 const TOOLS: &[(&str, &[&str])] = &[

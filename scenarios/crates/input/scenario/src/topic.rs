@@ -5,10 +5,10 @@ use cluster::{Topic, TopicName};
 use machine::{SortedMap, SortedSet};
 use serde_json::{Value as Json, json};
 
-use crate::file_context::{FileContext, Located, Span};
-use crate::limits;
-use crate::table_reader::{self, SpannedValue, TableReader};
-use crate::table_writer::{self, Table};
+use crate::syntax::file_context::{FileContext, Located, Span};
+use crate::syntax::limits;
+use crate::syntax::table_reader::{self, SpannedValue, TableReader};
+use crate::syntax::table_writer::{self, Table};
 
 /// The minimum ISR size for acks=all.
 pub const MIN_INSYNC: &str = "min.insync.replicas";

@@ -6,15 +6,16 @@ use cluster::diagnostic::Diagnostic;
 use machine::Duration;
 
 use crate::condition::{self, StatedCondition};
-use crate::file_context::{FileContext, Located, NOWHERE, Source};
-use crate::lexer::parse_text;
 use crate::model::Scenario;
 use crate::names::IdKind;
 use crate::selector::{self, Selector};
-use crate::table_reader::TableReader;
+use crate::syntax::file_context::{FileContext, Located, NOWHERE, Source};
+use crate::syntax::lexer::parse_text;
+use crate::syntax::table_reader::TableReader;
+use crate::syntax::time;
 use crate::{
     application, client_reader, cluster_section, directory, group_members, names, references, step,
-    time, time_checks, topic,
+    time_checks, topic,
 };
 
 impl Scenario {

@@ -8,11 +8,12 @@ use serde_json::json;
 use toml::de::DeTable;
 
 use crate::action::{Action, ActionKind, DiskAction, Filter};
-use crate::file_context::{FileContext, Located, NOWHERE, Span};
 use crate::selector::{self, NameKind, Selector};
-use crate::table_reader::{TableReader, integer, keyword_of, look_up, number};
-use crate::table_writer::{Table, Value};
-use crate::{admin, client_reader, limits, node_change, request, roll, time, tool, topic};
+use crate::syntax::file_context::{FileContext, Located, NOWHERE, Span};
+use crate::syntax::table_reader::{TableReader, integer, keyword_of, look_up, number};
+use crate::syntax::table_writer::{Table, Value};
+use crate::syntax::{limits, time};
+use crate::{admin, client_reader, node_change, request, roll, tool, topic};
 
 /// A value of a step's `do` key.
 pub struct Verb {

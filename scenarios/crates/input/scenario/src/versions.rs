@@ -6,8 +6,8 @@ use report::not_simulated::NotSimulated;
 use serde_json::json;
 use zookeeper::release::ZooKeeperRelease;
 
-use crate::file_context::{Located, NOWHERE, Source};
-use crate::table_reader::{self, TableReader};
+use crate::syntax::file_context::{Located, NOWHERE, Source};
+use crate::syntax::table_reader::{self, TableReader};
 
 /// The model for a version of Apache Kafka, such as `3.7.1`. `None` if there was no such release
 /// line, or if it is newer than every model.

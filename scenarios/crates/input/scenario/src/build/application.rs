@@ -6,7 +6,7 @@ use super::support::setters;
 use crate::application::{self, IdLocation};
 use crate::application_contract::Contract;
 use crate::application_io::{CallFault, Sample};
-use crate::time::TimeSpan;
+use crate::syntax::time::TimeSpan;
 
 /// `[application]`; see [`application()`].
 #[derive(Clone, Debug)]

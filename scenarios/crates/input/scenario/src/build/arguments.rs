@@ -9,10 +9,10 @@ use cluster::diagnostic::Diagnostic;
 use super::support::Errors;
 use crate::condition::{Condition, StatedCondition};
 use crate::expect::parse_client_work;
-use crate::file_context::{FileContext, NOWHERE};
-use crate::lexer::parse_text;
 use crate::selector::{self, Selector};
-use crate::time::TimePoint;
+use crate::syntax::file_context::{FileContext, NOWHERE};
+use crate::syntax::lexer::parse_text;
+use crate::syntax::time::TimePoint;
 use crate::validation::{ParsedSelector, parse_condition, whole};
 use crate::{Scenario, names, references};
 

@@ -9,8 +9,8 @@ use crate::client::{
     self, Acks, ClientEntry, ClientWorkload, ConsumerWorkload, GivesUp, INTERVAL, KnownServers,
     ProducerWorkload, SESSION_TIMEOUT, TRANSACTIONS, ZNODE_BYTES, ZNODE_INTERVAL_MIN,
 };
-use crate::file_context::NOWHERE;
-use crate::time::TimeSpan;
+use crate::syntax::file_context::NOWHERE;
+use crate::syntax::time::TimeSpan;
 
 /// An entry of `[[clients]]`; see [`client()`].
 #[derive(Clone, Debug)]

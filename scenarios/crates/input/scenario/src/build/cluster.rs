@@ -11,10 +11,10 @@ use super::support::{Errors, collect_errors, located_names, setters, take};
 use crate::cluster_section::{
     ClusterSection, ControllerLayout, ServerLists, ServerSource, report_no_controllers,
 };
-use crate::file_context::NOWHERE;
 use crate::mechanisms::INJECTED;
-use crate::table_reader::{TableReader, look_up};
-use crate::time::{DurationRange, TimeSpan};
+use crate::syntax::file_context::NOWHERE;
+use crate::syntax::table_reader::{TableReader, look_up};
+use crate::syntax::time::{DurationRange, TimeSpan};
 use crate::topic::MIN_INSYNC;
 
 /// `[cluster]`; see [`cluster()`].

@@ -7,8 +7,8 @@ use crate::expect::{
     Expectations, ExpectedOutage, ExpectedRecovery, LossCause, LossEntry, OutageEnd, RecoveryPhase,
     find_known,
 };
-use crate::file_context::{Located, Span};
-use crate::time::{DurationRange, TimePoint, TimeSpan, Window};
+use crate::syntax::file_context::{Located, Span};
+use crate::syntax::time::{DurationRange, TimePoint, TimeSpan, Window};
 
 /// One entry of `[expect]`.
 #[derive(Clone, Debug)]

@@ -10,7 +10,7 @@ use crate::condition::{
     ClientMetric, ComparisonOperator, Condition, NumericExpr, PartitionMetric, Predicate,
 };
 use crate::selector::{NodeState, QuorumName, Role, Selector};
-use crate::time::TimePoint;
+use crate::syntax::time::TimePoint;
 
 /// Refers to a step: either its id, or a [`Step`] that has one.
 pub trait StepRef {

@@ -59,13 +59,13 @@ pub use crate::client::GivesUp;
 pub use crate::cluster_section::ServerLists;
 pub use crate::expect::LossCause;
 pub use crate::roll::{Gate, RollOrder};
-pub use crate::time::{TimePoint, TimeSpan, Window};
+pub use crate::syntax::time::{TimePoint, TimeSpan, Window};
 
 use std::panic::Location;
 
 use support::{Errors, located_names, setters};
 
-use crate::file_context::{NOWHERE, Span};
+use crate::syntax::file_context::{NOWHERE, Span};
 use crate::{Scenario, ScenarioError};
 
 /// Builds a scenario; see `Scenario::builder`.

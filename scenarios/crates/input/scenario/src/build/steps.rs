@@ -10,14 +10,14 @@ use super::support::{Errors, collect_errors, setters, take};
 use super::{ConditionArg, Nodes, Setting};
 use crate::action::{Action, ActionKind};
 use crate::admin::{AdminAction, AdminToolCommand};
-use crate::file_context::NOWHERE;
 use crate::node_change::NodeChange;
 use crate::request::{RequestApi, RequestEntry};
 use crate::roll::{Gate, Roll, RollOrder};
 use crate::selector::Selector;
 use crate::step::{StepEntry, TimeKeys, default_id, trigger_key};
-use crate::table_reader::TableReader;
-use crate::time::{TimePoint, TimeSpan, Window};
+use crate::syntax::file_context::NOWHERE;
+use crate::syntax::table_reader::TableReader;
+use crate::syntax::time::{TimePoint, TimeSpan, Window};
 
 /// The kinds of steps that have options of their own.
 pub mod kind {

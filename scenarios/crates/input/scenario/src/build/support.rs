@@ -2,7 +2,7 @@
 
 use cluster::diagnostic::Diagnostic;
 
-use crate::file_context::{FileContext, Located};
+use crate::syntax::file_context::{FileContext, Located};
 
 /// The errors in a builder's arguments. They are kept until the scenario is built.
 pub(super) type Errors = Vec<Diagnostic>;

@@ -12,13 +12,13 @@ use super::support::collect_errors;
 use super::{Nodes, Request, Setting, Step, Topic};
 use crate::action::{ActionKind, DiskAction, Filter};
 use crate::admin::{AdminAction, AdminToolCommand};
-use crate::file_context::NOWHERE;
 use crate::java::JavaProgram;
 use crate::request::error_code;
 use crate::roll::{self, TOOLS};
 use crate::selector::Selector;
-use crate::table_reader::TableReader;
-use crate::time::TimeSpan;
+use crate::syntax::file_context::NOWHERE;
+use crate::syntax::table_reader::TableReader;
+use crate::syntax::time::TimeSpan;
 use crate::tool::Tool;
 
 /// Generates a function for each verb whose only argument is its target nodes.

@@ -6,9 +6,9 @@ use super::LintContext;
 use crate::action::{ActionKind, DiskAction};
 use crate::admin::AdminToolCommand;
 use crate::cluster_section::{ServerLists, ServerSource};
-use crate::file_context::{NOWHERE, Span};
 use crate::references::{NameReference, Owner, ReferenceKind};
 use crate::step::{StepEntry, StepTime};
+use crate::syntax::file_context::{NOWHERE, Span};
 use machine::SortedSet;
 
 pub(super) fn check(lint: &LintContext<'_>) {

@@ -15,10 +15,10 @@ use cluster::diagnostic::Diagnostic;
 use report::not_simulated::NotSimulated;
 
 use crate::Scenario;
-use crate::file_context::FileContext;
 use crate::names::ScenarioNames;
 use crate::references::{self, NameReference};
 use crate::step_times::StepTimes;
+use crate::syntax::file_context::FileContext;
 
 impl Scenario {
     /// Returns the warnings about this scenario on this cluster, ordered by location. The scenario

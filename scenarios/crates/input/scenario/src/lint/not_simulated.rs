@@ -11,9 +11,9 @@ use super::LintContext;
 use crate::action::ActionKind;
 use crate::admin::AdminToolCommand;
 use crate::client::ClientEntry;
-use crate::file_context::{Located, Span};
 use crate::selector::is_zone;
 use crate::step::StepEntry;
+use crate::syntax::file_context::{Located, Span};
 use crate::topic::SettingsOf;
 use crate::{node_change, versions, zoo_cfg};
 

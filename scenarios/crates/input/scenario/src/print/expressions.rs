@@ -10,9 +10,9 @@ use crate::condition::{
     Aggregation, CLUSTER_NUMBERS, ClientMetric, ComparisonOperator, Condition, NumericExpr,
     PartitionMetric, Predicate,
 };
-use crate::lexer::{RESERVED, is_word};
 use crate::selector::{NameKind, NodeState, QuorumName, Role, Selector, is_zone};
-use crate::table_reader::keyword_of;
+use crate::syntax::lexer::{RESERVED, is_word};
+use crate::syntax::table_reader::keyword_of;
 
 /// Keywords, in addition to the reserved ones, that would shadow a node with the same name.
 const KEYWORDS: [&str; 8] = ["and", "as", "hosts", "machines", "migration", "of", "or", "zones"];

@@ -5,7 +5,7 @@ mod expressions;
 use std::fmt::Write;
 
 use crate::model::Scenario;
-use crate::table_writer::{Table, Value};
+use crate::syntax::table_writer::{Table, Value};
 use crate::{application, chaos, client_reader, cluster_section, expect, step};
 
 impl Scenario {

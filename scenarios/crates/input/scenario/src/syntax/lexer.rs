@@ -1,7 +1,7 @@
 //! The lexer for expressions in strings (times, selectors, conditions). Its tokens have locations
 //! in the file.
 
-use crate::file_context::{FileContext, Located, Span};
+use crate::syntax::file_context::{FileContext, Located, Span};
 
 /// A token, and its range in the string.
 #[derive(Clone, Debug, PartialEq, Eq)]

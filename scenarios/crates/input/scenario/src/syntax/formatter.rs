@@ -8,7 +8,7 @@ use toml_parser::Source;
 use toml_parser::lexer::TokenKind;
 
 use crate::Diagnostic;
-use crate::file_context::FileContext;
+use crate::syntax::file_context::FileContext;
 
 /// Formats a scenario file.
 ///

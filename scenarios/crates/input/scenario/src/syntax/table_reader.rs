@@ -2,7 +2,7 @@
 //! Also generates the JSON schema of the same tables.
 //!
 //! Each key is read together with its description, and [`describe`] turns the keys that a function
-//! reads into a schema. Most keys are declared through [`crate::keys`].
+//! reads into a schema. Most keys are declared through [`crate::syntax::keys`].
 
 use std::ops::RangeInclusive;
 
@@ -11,9 +11,9 @@ use serde_json::{Map, Value as Json, json};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::file_context::{DiagnosticBuilder, FileContext, Located, NOWHERE, Span};
-use crate::lexer::{Lexer, Parse, parse_text};
-use crate::time;
+use crate::syntax::file_context::{DiagnosticBuilder, FileContext, Located, NOWHERE, Span};
+use crate::syntax::lexer::{Lexer, Parse, parse_text};
+use crate::syntax::time;
 
 /// A TOML value with its location.
 pub type SpannedValue<'a> = &'a Spanned<DeValue<'a>>;

@@ -9,8 +9,8 @@ use std::ops::{Add, RangeInclusive, Sub};
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 
-use crate::file_context::{FileContext, Located, Span};
-use crate::lexer::{Lexer, Parse, SyntaxError};
+use crate::syntax::file_context::{FileContext, Located, Span};
+use crate::syntax::lexer::{Lexer, Parse, SyntaxError};
 
 /// The error code for invalid times and windows. Invalid durations have a separate code.
 pub const CODE: &str = "E0204";

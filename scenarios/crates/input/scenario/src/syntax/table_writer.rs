@@ -4,7 +4,7 @@ use std::fmt::{self, Write};
 
 use machine::Duration;
 
-use crate::table_reader::toml_string;
+use crate::syntax::table_reader::toml_string;
 
 /// Longer lists are split into one item per line.
 const LIST_WIDTH_MAX: usize = 90;

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use toml::Spanned;
 use toml::de::DeTable;
 
-use crate::synonyms;
+use crate::syntax::synonyms;
 
 /// A byte range of the scenario file, or the Rust call that added a value to the scenario.
 pub type Span = Range<usize>;

@@ -17,10 +17,10 @@ use std::ops::RangeInclusive;
 
 use machine::Duration;
 
-use crate::file_context::Located;
-use crate::table_reader::{TableReader, keyword_of};
-use crate::table_writer::{Table, Value};
-use crate::time::{self, DurationRange};
+use crate::syntax::file_context::Located;
+use crate::syntax::table_reader::{TableReader, keyword_of};
+use crate::syntax::table_writer::{Table, Value};
+use crate::syntax::time::{self, DurationRange};
 
 /// A function that lists the keys of a `T`, in the order in which they are saved.
 pub type KeyList<T> = fn(&mut T, &mut Keys<'_, '_>);
