@@ -11,9 +11,9 @@ use machine::{Duration, JvmFault};
 use serde::{Deserialize, Serialize};
 
 use crate::admin::AdminAction;
+use crate::expression::selector::Selector;
 use crate::node_change::NodeChange;
 use crate::roll::{self, Roll};
-use crate::selector::Selector;
 use crate::syntax::time;
 use crate::tool::Tool;
 

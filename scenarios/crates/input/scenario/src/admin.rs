@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::client_checks::check_bootstrap;
 use crate::client_reader::read_bootstrap;
+use crate::expression::selector::partition_named;
 use crate::node_change::{check_release, read_release};
-use crate::selector::partition_named;
 use crate::syntax::file_context::Located;
 use crate::syntax::keys::Keys;
 use crate::syntax::limits;

@@ -4,7 +4,7 @@
 
 use machine::Duration;
 
-use crate::selector::{self, Selector};
+use crate::expression::selector::{self, Selector};
 use crate::syntax::keys::Keys;
 use crate::syntax::limits;
 use crate::syntax::table_reader::{TableReader, keyword_of, keywords_schema, text};

@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 pub use zookeeper::workload::GivesUp;
 
 use crate::client_properties::{ClientProperties, ClientProperty, PropertyValues};
+use crate::expression::selector::Selector;
 use crate::java::JavaProgram;
-use crate::selector::Selector;
 use crate::syntax::file_context::Located;
 use crate::syntax::limits;
 

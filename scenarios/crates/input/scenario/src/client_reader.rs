@@ -9,7 +9,7 @@ use toml::de::{DeTable, DeValue};
 
 use crate::client_config_reader::{CONSUMER, PRODUCER, PropertyNames, read_with};
 use crate::client_properties::ClientProperties;
-use crate::selector::{self};
+use crate::expression::selector::{self};
 use crate::syntax::file_context::{FileContext, NOWHERE};
 use crate::syntax::keys::Keys;
 use crate::syntax::limits;

@@ -18,9 +18,9 @@ pub use crate::generated_nodes::{ControllerLayout, ServerLists, add_voters, clie
 pub use crate::mechanisms::MechanismOverrides;
 
 use crate::classpath::{self, ClasspathEntry};
+use crate::expression::selector::matches_pattern;
 use crate::generated_nodes::{self, set_property};
 use crate::kafka_variant::KafkaVariant;
-use crate::selector::matches_pattern;
 use crate::syntax::file_context::{FileContext, Located, Span};
 use crate::syntax::keys::Keys;
 use crate::syntax::limits;

@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::client::{workload_named, workload_names};
-use crate::condition::{self, StatedCondition};
 pub use crate::coverage_points::COVERAGE_POINTS;
+use crate::expression::condition::{self, StatedCondition};
+use crate::expression::selector::{self, Selector, parse_clients};
 use crate::known_issue::KnownIssue;
-use crate::selector::{self, Selector, parse_clients};
 use crate::syntax::file_context::{FileContext, Located};
 use crate::syntax::keys::Keys;
 use crate::syntax::lexer::{Lexer, Parse, SyntaxError, parse_text};

@@ -7,8 +7,8 @@ use kafka_client::GroupProtocol;
 
 use crate::action::ActionKind;
 use crate::client::{ClientEntry, ClientWorkload, ConsumerWorkload};
+use crate::expression::selector::Selector;
 use crate::model::Scenario;
-use crate::selector::Selector;
 use crate::step::StepTime;
 use crate::syntax::file_context::FileContext;
 

@@ -15,10 +15,12 @@ use crate::Scenario;
 use crate::admin::AdminToolCommand;
 use crate::client::ClientWorkload;
 use crate::cluster_section::{ServerSource, nodes_matching};
+use crate::expression::selector::{
+    NameKind, NodeState, Selector, is_pattern, is_zone, matches_pattern,
+};
 use crate::generated_nodes::ServerLists;
 use crate::references::{self, NameReference, Owner, ReferenceKind};
 use crate::request::DefaultSenders;
-use crate::selector::{NameKind, NodeState, Selector, is_pattern, is_zone, matches_pattern};
 use crate::step::StepTime;
 use crate::syntax::file_context::{FileContext, Located, Span};
 use crate::syntax::lexer::RESERVED;

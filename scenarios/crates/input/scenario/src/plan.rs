@@ -15,8 +15,8 @@ use machine::{Duration, Instant, Rng, RngKey, SortedMap};
 use report::not_simulated::NotSimulated;
 use serde::{Deserialize, Serialize};
 
-pub use crate::condition::StatedCondition as PlannedCondition;
 pub use crate::expect::{Expectations, ExpectedOutage, WindowedCondition};
+pub use crate::expression::condition::StatedCondition as PlannedCondition;
 
 use crate::Scenario;
 use crate::action::{Action, ActionKind};
@@ -25,9 +25,9 @@ use crate::application::Application;
 use crate::classpath::ClasspathEntry;
 use crate::client::{ClientEntry, ClientWorkload, KnownServers};
 use crate::cluster_section::{KRaftOverrides, KafkaOverrides, ZooKeeperOverrides, client_address};
+use crate::expression::selector::Selector;
 use crate::java::JavaProgram;
 use crate::names::ScenarioNames;
-use crate::selector::Selector;
 use crate::step::{StepEntry, StepTime};
 use crate::syntax::time::{Anchor, TimePoint};
 use crate::tool::Tool;

@@ -8,11 +8,13 @@ use machine::SortedSet;
 use crate::action::{Action, ActionKind};
 use crate::admin::AdminToolCommand;
 use crate::client::{ClientEntry, ClientWorkload, KnownServers, ProducerWorkload, workload_named};
-use crate::cluster_query::{MigrationMetric, ProducerMetric};
-use crate::condition::{ClientMetric, Condition, NumericExpr, Predicate, StatedCondition};
 use crate::expect::{Expectations, OutageEnd};
+use crate::expression::cluster_query::{MigrationMetric, ProducerMetric};
+use crate::expression::condition::{
+    ClientMetric, Condition, NumericExpr, Predicate, StatedCondition,
+};
+use crate::expression::selector::{NameKind, NodeState, QuorumName, Role, Selector};
 use crate::model::Scenario;
-use crate::selector::{NameKind, NodeState, QuorumName, Role, Selector};
 use crate::step::{StepEntry, StepTime};
 use crate::syntax::file_context::{Located, NOWHERE, Source, Span, is_in_file};
 use crate::syntax::table_reader::keyword_of;

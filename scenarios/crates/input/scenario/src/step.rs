@@ -8,8 +8,8 @@ use machine::{Duration, Instant};
 use serde_json::Value as Json;
 
 use crate::action::{Action, ActionKind};
-use crate::condition::{self, StatedCondition};
 use crate::coverage_points::COVERAGE_POINTS;
+use crate::expression::condition::{self, StatedCondition};
 use crate::request::{self, RequestEntry};
 use crate::syntax::file_context::{Located, Span};
 use crate::syntax::table_reader::{TableReader, describe};

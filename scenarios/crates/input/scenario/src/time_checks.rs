@@ -6,10 +6,10 @@
 use crate::Scenario;
 use crate::action::ActionKind;
 use crate::cluster_section::ServerSource;
-use crate::condition::Condition;
 use crate::expect::{ExpectedOutage, OutageEnd};
+use crate::expression::condition::Condition;
+use crate::expression::selector::Selector;
 use crate::names::ScenarioNames;
-use crate::selector::Selector;
 use crate::step::{StepEntry, StepTime};
 use crate::step_times::StepTimes;
 use crate::syntax::file_context::{DiagnosticBuilder, FileContext, Located, Span};

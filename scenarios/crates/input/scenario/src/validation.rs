@@ -5,10 +5,10 @@ use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
 use machine::Duration;
 
-use crate::condition::{self, StatedCondition};
+use crate::expression::condition::{self, StatedCondition};
+use crate::expression::selector::{self, Selector};
 use crate::model::Scenario;
 use crate::names::IdKind;
-use crate::selector::{self, Selector};
 use crate::syntax::file_context::{FileContext, Located, NOWHERE, Source};
 use crate::syntax::lexer::parse_text;
 use crate::syntax::table_reader::TableReader;

@@ -8,7 +8,7 @@ use serde_json::json;
 use toml::de::DeTable;
 
 use crate::action::{Action, ActionKind, DiskAction, Filter};
-use crate::selector::{self, NameKind, Selector};
+use crate::expression::selector::{self, NameKind, Selector};
 use crate::syntax::file_context::{FileContext, Located, NOWHERE, Span};
 use crate::syntax::table_reader::{TableReader, integer, keyword_of, look_up, number};
 use crate::syntax::table_writer::{Table, Value};

@@ -7,9 +7,9 @@ use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
 
 use super::support::Errors;
-use crate::condition::{Condition, StatedCondition};
 use crate::expect::parse_client_work;
-use crate::selector::{self, Selector};
+use crate::expression::condition::{Condition, StatedCondition};
+use crate::expression::selector::{self, Selector};
 use crate::syntax::file_context::{FileContext, NOWHERE};
 use crate::syntax::lexer::parse_text;
 use crate::syntax::time::TimePoint;

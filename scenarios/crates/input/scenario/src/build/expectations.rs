@@ -2,11 +2,11 @@
 
 use super::support::{Errors, collect_errors, setters, take};
 use super::{ClientOperation, ConditionArg, Nodes};
-use crate::condition::StatedCondition;
 use crate::expect::{
     Expectations, ExpectedOutage, ExpectedRecovery, LossCause, LossEntry, OutageEnd, RecoveryPhase,
     find_known,
 };
+use crate::expression::condition::StatedCondition;
 use crate::syntax::file_context::{Located, Span};
 use crate::syntax::time::{DurationRange, TimePoint, TimeSpan, Window};
 

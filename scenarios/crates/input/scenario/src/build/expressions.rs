@@ -6,10 +6,10 @@ use kafka_wire::id::TopicPartition;
 
 use super::support::Errors;
 use super::{ConditionArg, Nodes, Step};
-use crate::condition::{
+use crate::expression::condition::{
     ClientMetric, ComparisonOperator, Condition, NumericExpr, PartitionMetric, Predicate,
 };
-use crate::selector::{NodeState, QuorumName, Role, Selector};
+use crate::expression::selector::{NodeState, QuorumName, Role, Selector};
 use crate::syntax::time::TimePoint;
 
 /// Refers to a step: either its id, or a [`Step`] that has one.

@@ -3,10 +3,10 @@
 
 use super::LintContext;
 use super::selector_bounds::Bounds;
-use crate::condition::{
+use crate::expression::condition::{
     self, ComparisonOperator, Condition, NumericExpr, Predicate, StatedCondition,
 };
-use crate::selector::{NodeState, Selector};
+use crate::expression::selector::{NodeState, Selector};
 use crate::step::StepTime;
 
 /// The value of a condition, as far as it is known before the run.

@@ -11,7 +11,7 @@ use super::LintContext;
 use crate::action::ActionKind;
 use crate::admin::AdminToolCommand;
 use crate::client::ClientEntry;
-use crate::selector::is_zone;
+use crate::expression::selector::is_zone;
 use crate::step::StepEntry;
 use crate::syntax::file_context::{Located, Span};
 use crate::topic::SettingsOf;

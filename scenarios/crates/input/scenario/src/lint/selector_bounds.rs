@@ -7,7 +7,7 @@ use machine::SortedSet;
 use super::LintContext;
 use crate::action::ActionKind;
 use crate::admin::AdminToolCommand;
-use crate::selector::{Role, Selector};
+use crate::expression::selector::{Role, Selector};
 
 /// The maximum depth to which `victims(…)` of other steps are resolved.
 const DEPTH_MAX: usize = 8;

@@ -33,10 +33,10 @@ use machine::{Metric, MetricSource};
 use serde::{Deserialize, Serialize};
 use zookeeper::client::SessionState;
 
-use crate::cluster_query::{
+use crate::expression::cluster_query::{
     ClusterQuery, GroupMetric, MigrationMetric, MigrationPhase, ProducerMetric,
 };
-use crate::selector::{self, NameKind, NodeState, QuorumName, Selector};
+use crate::expression::selector::{self, NameKind, NodeState, QuorumName, Selector};
 use crate::syntax::file_context::{FileContext, Located, Span, is_in_file};
 use crate::syntax::lexer::{Lexer, Parse, SyntaxError, is_word, parse_text};
 

@@ -1,16 +1,16 @@
-//! Writes selectors and conditions in the grammar of [`crate::selector`] and [`crate::condition`],
+//! Writes selectors and conditions in the grammar of [`super::selector`] and [`super::condition`],
 //! with parentheses where they are needed.
 
 use std::fmt::{self, Display, Formatter};
 
 use zookeeper::client::SessionState;
 
-use crate::cluster_query::{GroupMetric, MigrationMetric, MigrationPhase};
-use crate::condition::{
+use crate::expression::cluster_query::{GroupMetric, MigrationMetric, MigrationPhase};
+use crate::expression::condition::{
     Aggregation, CLUSTER_NUMBERS, ClientMetric, ComparisonOperator, Condition, NumericExpr,
     PartitionMetric, Predicate,
 };
-use crate::selector::{NameKind, NodeState, QuorumName, Role, Selector, is_zone};
+use crate::expression::selector::{NameKind, NodeState, QuorumName, Role, Selector, is_zone};
 use crate::syntax::lexer::{RESERVED, is_word};
 use crate::syntax::table_reader::keyword_of;
 

@@ -30,9 +30,9 @@
 use kafka_wire::id::TopicPartition;
 use serde::{Deserialize, Serialize};
 
-pub use crate::cluster_query::NodeState;
+pub use crate::expression::cluster_query::NodeState;
 
-use crate::cluster_query::ClusterQuery;
+use crate::expression::cluster_query::ClusterQuery;
 use crate::syntax::file_context::{FileContext, Located, Span};
 use crate::syntax::lexer::{Lexer, Parse, SyntaxError};
 use crate::syntax::table_reader::TableReader;

@@ -1,7 +1,5 @@
 //! Serialises a scenario to TOML: the inverse of the parser. Keys with default values are omitted.
 
-mod expressions;
-
 use std::fmt::Write;
 
 use crate::model::Scenario;
