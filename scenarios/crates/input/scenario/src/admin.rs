@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::client_checks::check_bootstrap;
 use crate::client_reader::read_bootstrap;
+use crate::cluster::topic::{self, SettingsOf};
 use crate::expression::selector::partition_named;
 use crate::node_change::{check_release, read_release};
 use crate::syntax::file_context::Located;
@@ -19,7 +20,6 @@ use crate::syntax::keys::Keys;
 use crate::syntax::limits;
 use crate::syntax::table_reader::{TableReader, read_expected_output};
 use crate::syntax::table_writer::{Table, Value};
-use crate::topic::{self, SettingsOf};
 
 /// One execution of an admin tool.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -10,10 +10,10 @@ use crate::client::{
     ProducerWorkload, SESSION_TIMEOUT, idempotence_blocker,
 };
 use crate::client_config_reader::{CONSUMER, PRODUCER};
+use crate::cluster::topic;
 use crate::syntax::file_context::{FileContext, Located};
 use crate::syntax::limits;
 use crate::syntax::table_reader::TableReader;
-use crate::topic;
 
 /// The default of `batch.size`.
 const DEFAULT_BATCH_BYTES: u32 = 16_384;

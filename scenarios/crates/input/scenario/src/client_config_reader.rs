@@ -10,10 +10,10 @@ use toml::de::{DeTable, DeValue};
 
 use crate::client::{CONSUMER_PROPERTIES, PRODUCER_PROPERTIES};
 use crate::client_properties::{ClientProperties, ClientProperty, PLUG_IN_PROPERTIES};
+use crate::cluster::topic::is_other_setting;
 use crate::syntax::file_context::{FileContext, Located, Span};
 use crate::syntax::limits;
 use crate::syntax::table_reader::{TableReader, settings};
-use crate::topic::is_other_setting;
 
 /// The property names of producers, or of consumers.
 pub(crate) struct PropertyNames {

@@ -9,13 +9,14 @@ use toml::de::{DeTable, DeValue};
 
 use crate::client_config_reader::{CONSUMER, PRODUCER, PropertyNames, read_with};
 use crate::client_properties::ClientProperties;
+use crate::cluster::topic;
 use crate::expression::selector::{self};
 use crate::syntax::file_context::{FileContext, NOWHERE};
 use crate::syntax::keys::Keys;
 use crate::syntax::limits;
 use crate::syntax::table_reader::{TableReader, describe, int32};
 use crate::syntax::table_writer::{Table, Value};
-use crate::{client_checks, java, topic};
+use crate::{client_checks, java};
 
 use crate::client::{
     Acks, CONSUMER_PROPERTIES, ClientEntry, ClientWorkload, ConsumerWorkload, GIVES_UP, INTERVAL,

@@ -4,7 +4,7 @@ use machine::SortedMap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::classpath::{self, ClasspathEntry};
+use crate::cluster::classpath::{self, ClasspathEntry};
 use crate::syntax::keys::Keys;
 use crate::syntax::table_reader::{
     TableReader, entries, read_expected_output, settings, string, text,

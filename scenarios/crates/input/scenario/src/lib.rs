@@ -41,25 +41,21 @@ pub mod application_io;
 pub mod application_secrets;
 pub mod build;
 pub mod chaos;
-pub mod classpath;
 pub mod client;
 mod client_checks;
 mod client_config_reader;
 pub mod client_properties;
 mod client_reader;
-pub mod cluster_section;
+mod cluster;
 mod commands;
 mod coverage_points;
 mod directory;
 pub mod expect;
 mod expression;
-mod generated_nodes;
 mod group_members;
 pub mod java;
-pub mod kafka_variant;
 pub mod known_issue;
 mod lint;
-pub mod mechanisms;
 mod model;
 mod names;
 pub mod node_change;
@@ -67,7 +63,6 @@ mod parser;
 pub mod plan;
 pub mod postgres_template;
 mod print;
-pub mod quorum_changes;
 pub mod record;
 mod references;
 mod request;
@@ -81,16 +76,17 @@ mod syntax;
 pub mod target_cluster;
 mod time_checks;
 pub mod tool;
-mod topic;
 mod validation;
 pub mod verbs;
-pub mod versions;
-pub mod zoo_cfg;
 
 pub use request::RequestApi;
 pub use verbs::VERBS;
 
-pub use cluster::diagnostic::Diagnostic;
+pub use ::cluster::diagnostic::Diagnostic;
+pub use cluster::{
+    classpath, kafka_variant, mechanisms, quorum_changes, section as cluster_section, versions,
+    zoo_cfg,
+};
 pub use expression::{cluster_query, condition, selector};
 pub use model::Scenario;
 pub use names::ScenarioNames;

@@ -9,7 +9,7 @@ use crate::admin::AdminAction;
 use crate::application::Application;
 use crate::chaos::ChaosSection;
 use crate::client::ClientEntry;
-use crate::cluster_section::{self, ClusterSection};
+use crate::cluster::section::{self as cluster_section, ClusterSection};
 use crate::expect::Expectations;
 use crate::java::JavaProgram;
 use crate::step::StepEntry;

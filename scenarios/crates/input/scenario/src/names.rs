@@ -14,11 +14,11 @@ use machine::{SortedMap, SortedSet};
 use crate::Scenario;
 use crate::admin::AdminToolCommand;
 use crate::client::ClientWorkload;
-use crate::cluster_section::{ServerSource, nodes_matching};
+use crate::cluster::generated_nodes::ServerLists;
+use crate::cluster::section::{ServerSource, nodes_matching};
 use crate::expression::selector::{
     NameKind, NodeState, Selector, is_pattern, is_zone, matches_pattern,
 };
-use crate::generated_nodes::ServerLists;
 use crate::references::{self, NameReference, Owner, ReferenceKind};
 use crate::request::DefaultSenders;
 use crate::step::StepTime;

@@ -11,12 +11,12 @@ use machine::SortedMap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::generated_nodes::set_property;
+use crate::cluster::generated_nodes::set_property;
+use crate::cluster::topic::SettingsOf;
+use crate::cluster::{versions, zoo_cfg};
 use crate::syntax::file_context::{FileContext, Located, Span};
 use crate::syntax::table_reader::{TableReader, look_up};
 use crate::syntax::table_writer::{Table, Value};
-use crate::topic::SettingsOf;
-use crate::{versions, zoo_cfg};
 
 /// The settings that determine which cluster a node belongs to. The run's history assumes that they
 /// never change.

@@ -7,7 +7,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::application::ApplicationOverrides;
-use crate::cluster_section::{self, ClusterSection};
+use crate::cluster::section::{self as cluster_section, ClusterSection};
 use crate::model::Scenario;
 use crate::names::IdKind;
 use crate::syntax::file_context::{FileContext, Located, NOWHERE};

@@ -2,9 +2,10 @@
 
 use std::fmt::Write;
 
+use crate::cluster::section as cluster_section;
 use crate::model::Scenario;
 use crate::syntax::table_writer::{Table, Value};
-use crate::{application, chaos, client_reader, cluster_section, expect, step};
+use crate::{application, chaos, client_reader, expect, step};
 
 impl Scenario {
     /// Serialises the scenario to TOML. If the scenario is valid, [`crate::parse`] returns an equal

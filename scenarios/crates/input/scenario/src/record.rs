@@ -7,8 +7,8 @@ use cluster::setting_origins::modelled_keys;
 use report::run::Run;
 
 use crate::application_secrets::Secrets;
-use crate::cluster_section::{ServerLists, ServerSource};
-use crate::kafka_variant::KafkaVariant;
+use crate::cluster::kafka_variant::KafkaVariant;
+use crate::cluster::section::{ServerLists, ServerSource};
 use crate::syntax::file_context::Located;
 use crate::syntax::table_reader::toml_string;
 use crate::target_cluster::cluster_files;

@@ -8,8 +8,8 @@
 use broker::config;
 use serde_json::{Value, json};
 
+use crate::cluster::topic::settings_schema;
 use crate::syntax::table_reader::describe;
-use crate::topic::settings_schema;
 
 /// The committed schema: indented JSON with a trailing newline.
 pub fn to_json_text() -> String {

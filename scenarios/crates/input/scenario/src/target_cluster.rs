@@ -7,8 +7,8 @@ use cluster::{Cluster, ImportOptions};
 #[cfg(feature = "import")]
 use import::import_files_with;
 
-use crate::cluster_section::{ClusterSection, ServerSource};
-use crate::kafka_variant::KafkaVariant;
+use crate::cluster::kafka_variant::KafkaVariant;
+use crate::cluster::section::{ClusterSection, ServerSource};
 use crate::syntax::file_context::NOWHERE;
 use crate::{Scenario, ScenarioError};
 

@@ -5,7 +5,7 @@
 
 use crate::Scenario;
 use crate::action::ActionKind;
-use crate::cluster_section::ServerSource;
+use crate::cluster::section::ServerSource;
 use crate::expect::{ExpectedOutage, OutageEnd};
 use crate::expression::condition::Condition;
 use crate::expression::selector::Selector;

@@ -5,6 +5,7 @@ use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
 use machine::Duration;
 
+use crate::cluster::{section as cluster_section, topic};
 use crate::expression::condition::{self, StatedCondition};
 use crate::expression::selector::{self, Selector};
 use crate::model::Scenario;
@@ -14,8 +15,7 @@ use crate::syntax::lexer::parse_text;
 use crate::syntax::table_reader::TableReader;
 use crate::syntax::time;
 use crate::{
-    application, client_reader, cluster_section, directory, group_members, names, references, step,
-    time_checks, topic,
+    application, client_reader, directory, group_members, names, references, step, time_checks,
 };
 
 impl Scenario {

@@ -8,12 +8,13 @@ use serde_json::json;
 use toml::de::DeTable;
 
 use crate::action::{Action, ActionKind, DiskAction, Filter};
+use crate::cluster::topic;
 use crate::expression::selector::{self, NameKind, Selector};
 use crate::syntax::file_context::{FileContext, Located, NOWHERE, Span};
 use crate::syntax::table_reader::{TableReader, integer, keyword_of, look_up, number};
 use crate::syntax::table_writer::{Table, Value};
 use crate::syntax::{limits, time};
-use crate::{admin, client_reader, node_change, request, roll, tool, topic};
+use crate::{admin, client_reader, node_change, request, roll, tool};
 
 /// A value of a step's `do` key.
 pub struct Verb {

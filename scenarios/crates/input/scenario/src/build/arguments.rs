@@ -202,7 +202,7 @@ impl Setting {
     pub(super) fn for_zookeeper(self, key: &str) -> String {
         match self {
             Self::Text(text) => text,
-            Self::Flag(flag) => crate::zoo_cfg::flag_text(key, flag),
+            Self::Flag(flag) => crate::cluster::zoo_cfg::flag_text(key, flag),
         }
     }
 }

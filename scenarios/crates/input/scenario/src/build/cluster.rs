@@ -8,14 +8,14 @@ use zookeeper::release::ZooKeeperRelease;
 
 use super::Setting;
 use super::support::{Errors, collect_errors, located_names, setters, take};
-use crate::cluster_section::{
+use crate::cluster::mechanisms::INJECTED;
+use crate::cluster::section::{
     ClusterSection, ControllerLayout, ServerLists, ServerSource, report_no_controllers,
 };
-use crate::mechanisms::INJECTED;
+use crate::cluster::topic::MIN_INSYNC;
 use crate::syntax::file_context::NOWHERE;
 use crate::syntax::table_reader::{TableReader, look_up};
 use crate::syntax::time::{DurationRange, TimeSpan};
-use crate::topic::MIN_INSYNC;
 
 /// `[cluster]`; see [`cluster()`].
 #[derive(Clone, Debug, Default)]
@@ -304,7 +304,8 @@ impl Topic {
     }
 
     pub(super) fn finish(self, errors: &mut Errors) -> Option<cluster::Topic> {
-        let name = collect_errors(errors, |cx| crate::topic::check_name(&self.name.into(), cx))?;
+        let name =
+            collect_errors(errors, |cx| crate::cluster::topic::check_name(&self.name.into(), cx))?;
         let assigned = self.assignment.values().next().map_or(1, Vec::len);
         let partitions = self.partitions.unwrap_or(self.assignment.len().max(1) as i32);
         let sized = if self.size > 0 { 0..partitions } else { 0..0 };

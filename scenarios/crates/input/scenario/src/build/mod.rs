@@ -56,7 +56,7 @@ pub use crate::application_io::{CallAction, CallFault, Sample};
 pub use crate::chaos::ChaosFault;
 pub use crate::client::Acks;
 pub use crate::client::GivesUp;
-pub use crate::cluster_section::ServerLists;
+pub use crate::cluster::section::ServerLists;
 pub use crate::expect::LossCause;
 pub use crate::roll::{Gate, RollOrder};
 pub use crate::syntax::time::{TimePoint, TimeSpan, Window};

@@ -194,7 +194,7 @@ impl<Kind: kind::StartsNodes> Step<Kind> {
 
     /// Removes a property from `server.properties` or `zoo.cfg` before the nodes start.
     pub fn remove_config(self, key: &str) -> Self {
-        if crate::zoo_cfg::is_known(key) {
+        if crate::cluster::zoo_cfg::is_known(key) {
             return self.with_change(|change| _ = change.zookeeper_config.insert(key.into(), None));
         }
         self.with_change(|change| _ = change.kafka_config.insert(key.to_owned(), None))

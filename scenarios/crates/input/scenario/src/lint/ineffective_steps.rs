@@ -5,7 +5,7 @@
 use super::LintContext;
 use crate::action::{ActionKind, DiskAction};
 use crate::admin::AdminToolCommand;
-use crate::cluster_section::{ServerLists, ServerSource};
+use crate::cluster::section::{ServerLists, ServerSource};
 use crate::references::{NameReference, Owner, ReferenceKind};
 use crate::step::{StepEntry, StepTime};
 use crate::syntax::file_context::{NOWHERE, Span};

@@ -11,11 +11,12 @@ use super::LintContext;
 use crate::action::ActionKind;
 use crate::admin::AdminToolCommand;
 use crate::client::ClientEntry;
+use crate::cluster::topic::SettingsOf;
+use crate::cluster::{versions, zoo_cfg};
 use crate::expression::selector::is_zone;
+use crate::node_change;
 use crate::step::StepEntry;
 use crate::syntax::file_context::{Located, Span};
-use crate::topic::SettingsOf;
-use crate::{node_change, versions, zoo_cfg};
 
 const THROTTLED_RATES: [&str; 2] =
     ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];

@@ -8,9 +8,9 @@ use machine::SortedMap;
 use serde_json::json;
 use toml::de::DeValue;
 
+use crate::cluster::topic;
 use crate::syntax::file_context::{FileContext, Located};
 use crate::syntax::table_reader::{self, TableReader};
-use crate::topic;
 
 /// The keys that the model supports, apart from the numbered ones.
 const KEYS: [&str; 17] = [

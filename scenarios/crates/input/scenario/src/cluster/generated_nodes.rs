@@ -16,7 +16,7 @@ use report::finding_code::FindingCode;
 
 use zookeeper::release::ZooKeeperRelease;
 
-use crate::kafka_variant::KafkaVariant;
+use crate::cluster::kafka_variant::KafkaVariant;
 
 /// The `server.N` lines of an inline ensemble.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -14,21 +14,23 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
 use zookeeper::release::ZooKeeperRelease;
 
-pub use crate::generated_nodes::{ControllerLayout, ServerLists, add_voters, client_address};
-pub use crate::mechanisms::MechanismOverrides;
+pub use crate::cluster::generated_nodes::{
+    ControllerLayout, ServerLists, add_voters, client_address,
+};
+pub use crate::cluster::mechanisms::MechanismOverrides;
 
-use crate::classpath::{self, ClasspathEntry};
+use crate::cluster::classpath::{self, ClasspathEntry};
+use crate::cluster::generated_nodes::{self, set_property};
+use crate::cluster::kafka_variant::KafkaVariant;
+use crate::cluster::topic::{self, SettingsOf};
+use crate::cluster::{quorum_changes, versions, zoo_cfg};
 use crate::expression::selector::matches_pattern;
-use crate::generated_nodes::{self, set_property};
-use crate::kafka_variant::KafkaVariant;
 use crate::syntax::file_context::{FileContext, Located, Span};
 use crate::syntax::keys::Keys;
 use crate::syntax::limits;
 use crate::syntax::table_reader::{self, TableReader, keyword_of};
 use crate::syntax::table_writer::{Table, Value};
 use crate::syntax::time::DurationRange;
-use crate::topic::{self, SettingsOf};
-use crate::{quorum_changes, versions, zoo_cfg};
 
 pub type ZooKeeperOverrides = MechanismOverrides<zookeeper::mechanism::Mechanisms>;
 pub type KRaftOverrides = MechanismOverrides<kraft::mechanism::Mechanisms>;

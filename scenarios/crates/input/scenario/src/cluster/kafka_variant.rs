@@ -6,7 +6,7 @@ use std::str::FromStr;
 use cluster::Cluster;
 use kafka_wire::release::KafkaRelease;
 
-use crate::versions;
+use crate::cluster::versions;
 
 /// A modelled Kafka release and its metadata mode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

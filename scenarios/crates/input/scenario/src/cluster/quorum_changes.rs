@@ -7,7 +7,7 @@ use kafka_wire::id::{BrokerId, Uuid};
 use kraft::raft::InitialControllers;
 use machine::SortedSet;
 
-use crate::generated_nodes::{client_address, set_property};
+use crate::cluster::generated_nodes::{client_address, set_property};
 
 const ORIGIN: &str = "experiment";
 const VOTERS: &str = "controller.quorum.voters";
