@@ -10,8 +10,8 @@ use locales::{Message, message, verbatim};
 use machine::{Duration, SortedMap};
 use serde::{Deserialize, Serialize};
 
-use crate::client_checks::check_bootstrap;
-use crate::client_reader::read_bootstrap;
+use crate::clients::checks::check_bootstrap;
+use crate::clients::reader::read_bootstrap;
 use crate::cluster::topic::{self, SettingsOf};
 use crate::expression::selector::partition_named;
 use crate::node_change::{check_release, read_release};

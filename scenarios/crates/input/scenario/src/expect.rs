@@ -8,7 +8,7 @@ use machine::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::client::{workload_named, workload_names};
+use crate::clients::client::{workload_named, workload_names};
 pub use crate::coverage_points::COVERAGE_POINTS;
 use crate::expression::condition::{self, StatedCondition};
 use crate::expression::selector::{self, Selector, parse_clients};

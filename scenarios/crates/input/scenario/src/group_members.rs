@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use kafka_client::GroupProtocol;
 
 use crate::action::ActionKind;
-use crate::client::{ClientEntry, ClientWorkload, ConsumerWorkload};
+use crate::clients::client::{ClientEntry, ClientWorkload, ConsumerWorkload};
 use crate::expression::selector::Selector;
 use crate::model::Scenario;
 use crate::step::StepTime;

@@ -41,11 +41,7 @@ pub mod application_io;
 pub mod application_secrets;
 pub mod build;
 pub mod chaos;
-pub mod client;
-mod client_checks;
-mod client_config_reader;
-pub mod client_properties;
-mod client_reader;
+mod clients;
 mod cluster;
 mod commands;
 mod coverage_points;
@@ -53,7 +49,6 @@ mod directory;
 pub mod expect;
 mod expression;
 mod group_members;
-pub mod java;
 pub mod known_issue;
 mod lint;
 mod model;
@@ -83,6 +78,7 @@ pub use request::RequestApi;
 pub use verbs::VERBS;
 
 pub use ::cluster::diagnostic::Diagnostic;
+pub use clients::{client, java, properties as client_properties};
 pub use cluster::{
     classpath, kafka_variant, mechanisms, quorum_changes, section as cluster_section, versions,
     zoo_cfg,

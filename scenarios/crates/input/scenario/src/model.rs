@@ -8,10 +8,10 @@ use crate::action::ActionKind;
 use crate::admin::AdminAction;
 use crate::application::Application;
 use crate::chaos::ChaosSection;
-use crate::client::ClientEntry;
+use crate::clients::client::ClientEntry;
+use crate::clients::java::JavaProgram;
 use crate::cluster::section::{self as cluster_section, ClusterSection};
 use crate::expect::Expectations;
-use crate::java::JavaProgram;
 use crate::step::StepEntry;
 use crate::syntax::file_context::{Located, Source};
 

@@ -13,7 +13,7 @@ use machine::{SortedMap, SortedSet};
 
 use crate::Scenario;
 use crate::admin::AdminToolCommand;
-use crate::client::ClientWorkload;
+use crate::clients::client::ClientWorkload;
 use crate::cluster::generated_nodes::ServerLists;
 use crate::cluster::section::{ServerSource, nodes_matching};
 use crate::expression::selector::{
@@ -545,7 +545,7 @@ fn check_client_defaults(scenario: &Scenario, cluster: &Cluster, cx: &FileContex
         if let Some(produce) = client.work.producer()
             && defaults.limits_in_flight
             && produce.idempotent.is_none()
-            && produce.properties.number::<u32>(&crate::client::IN_FLIGHT) > Some(5)
+            && produce.properties.number::<u32>(&crate::clients::client::IN_FLIGHT) > Some(5)
         {
             cx.error(
                 "E0114",
@@ -556,8 +556,9 @@ fn check_client_defaults(scenario: &Scenario, cluster: &Cluster, cx: &FileContex
             .help("set `in-flight` to at most 5, or set `idempotent = false`");
         }
         if let ClientWorkload::Consume(consume) = &client.work
-            && let Some(between) = consume.properties.time(&crate::client::HEARTBEAT_INTERVAL)
-            && consume.properties.time(&crate::client::GROUP_SESSION_TIMEOUT).is_none()
+            && let Some(between) =
+                consume.properties.time(&crate::clients::client::HEARTBEAT_INTERVAL)
+            && consume.properties.time(&crate::clients::client::GROUP_SESSION_TIMEOUT).is_none()
             && defaults.session_timeout <= between
         {
             let message = format!(

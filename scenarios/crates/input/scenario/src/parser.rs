@@ -7,12 +7,13 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::application::ApplicationOverrides;
+use crate::clients;
 use crate::cluster::section::{self as cluster_section, ClusterSection};
 use crate::model::Scenario;
 use crate::names::IdKind;
 use crate::syntax::file_context::{FileContext, Located, NOWHERE};
 use crate::syntax::table_reader::TableReader;
-use crate::{application, chaos, client_reader, expect, names, step, validation};
+use crate::{application, chaos, expect, names, step, validation};
 
 /// Parses and validates a scenario. Returns all errors, ordered by location.
 ///
@@ -159,8 +160,8 @@ pub(crate) fn read(
     let clients = fields.list(
         "clients",
         "The simulated clients, each with one workload",
-        client_reader::schema,
-        |value| TableReader::read(value, "this client", cx, client_reader::read),
+        clients::reader::schema,
+        |value| TableReader::read(value, "this client", cx, clients::reader::read),
     );
     let guests = fields.texts(
         "guests",

@@ -2,10 +2,11 @@
 
 use std::fmt::Write;
 
+use crate::clients;
 use crate::cluster::section as cluster_section;
 use crate::model::Scenario;
 use crate::syntax::table_writer::{Table, Value};
-use crate::{application, chaos, client_reader, expect, step};
+use crate::{application, chaos, expect, step};
 
 impl Scenario {
     /// Serialises the scenario to TOML. If the scenario is valid, [`crate::parse`] returns an equal
@@ -27,7 +28,7 @@ impl Scenario {
             sections.push(("[hosts]", cluster_section::write_node_lists(&self.hosts)));
         }
         for client in &self.clients {
-            sections.push(("[[clients]]", client_reader::write(client)));
+            sections.push(("[[clients]]", clients::reader::write(client)));
         }
         if let Some(application) = &self.application {
             sections.push(("[application]", application::write(application)));

@@ -7,7 +7,9 @@ use machine::SortedSet;
 
 use crate::action::{Action, ActionKind};
 use crate::admin::AdminToolCommand;
-use crate::client::{ClientEntry, ClientWorkload, KnownServers, ProducerWorkload, workload_named};
+use crate::clients::client::{
+    ClientEntry, ClientWorkload, KnownServers, ProducerWorkload, workload_named,
+};
 use crate::expect::{Expectations, OutageEnd};
 use crate::expression::cluster_query::{MigrationMetric, ProducerMetric};
 use crate::expression::condition::{

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::java::{JavaProgram, invocation_keys};
+use crate::clients::java::{JavaProgram, invocation_keys};
 use crate::syntax::keys::Keys;
 use crate::syntax::table_reader::{TableReader, look_up};
 use crate::syntax::table_writer::Table;

@@ -5,6 +5,7 @@ use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
 use machine::Duration;
 
+use crate::clients;
 use crate::cluster::{section as cluster_section, topic};
 use crate::expression::condition::{self, StatedCondition};
 use crate::expression::selector::{self, Selector};
@@ -14,9 +15,7 @@ use crate::syntax::file_context::{FileContext, Located, NOWHERE, Source};
 use crate::syntax::lexer::parse_text;
 use crate::syntax::table_reader::TableReader;
 use crate::syntax::time;
-use crate::{
-    application, client_reader, directory, group_members, names, references, step, time_checks,
-};
+use crate::{application, directory, group_members, names, references, step, time_checks};
 
 impl Scenario {
     /// Reports everything that makes the scenario invalid on this cluster, ordered by location.
@@ -68,7 +67,7 @@ fn check_tables(scenario: &Scenario, cx: &FileContext) {
     for client in &scenario.clients {
         let subject = Some(("client", client.id.as_str()));
         TableReader::check_value(cx, &client.id.span, subject, |fields| {
-            client_reader::check(client, fields)
+            clients::reader::check(client, fields)
         });
     }
     if let Some(application) = &scenario.application {

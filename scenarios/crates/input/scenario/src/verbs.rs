@@ -8,13 +8,14 @@ use serde_json::json;
 use toml::de::DeTable;
 
 use crate::action::{Action, ActionKind, DiskAction, Filter};
+use crate::clients;
 use crate::cluster::topic;
 use crate::expression::selector::{self, NameKind, Selector};
 use crate::syntax::file_context::{FileContext, Located, NOWHERE, Span};
 use crate::syntax::table_reader::{TableReader, integer, keyword_of, look_up, number};
 use crate::syntax::table_writer::{Table, Value};
 use crate::syntax::{limits, time};
-use crate::{admin, client_reader, node_change, request, roll, tool};
+use crate::{admin, node_change, request, roll, tool};
 
 /// A value of a step's `do` key.
 pub struct Verb {
@@ -501,7 +502,7 @@ pub static VERBS: &[Verb] = &[
                 if !fields.has("interval") {
                     fields.require("rate", "add the new rate, such as `rate = \"500/s\"`");
                 }
-                let interval = client_reader::read_rate(fields, "interval")?;
+                let interval = clients::reader::read_rate(fields, "interval")?;
                 if interval == Duration::ZERO {
                     report_zero_interval(&fields.value_span("interval"), fields.cx);
                 }

@@ -5,7 +5,7 @@ use machine::Duration;
 
 use super::Nodes;
 use super::support::{Errors, collect_errors, setters, take};
-use crate::client::{
+use crate::clients::client::{
     self, Acks, ClientEntry, ClientWorkload, ConsumerWorkload, GivesUp, INTERVAL, KnownServers,
     ProducerWorkload, SESSION_TIMEOUT, TRANSACTIONS, ZNODE_BYTES, ZNODE_INTERVAL_MIN,
 };

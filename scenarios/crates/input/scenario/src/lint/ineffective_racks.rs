@@ -3,7 +3,7 @@
 use broker::config::has_broker_key;
 
 use super::LintContext;
-use crate::client::ClientWorkload;
+use crate::clients::client::ClientWorkload;
 
 pub(super) fn check(lint: &LintContext<'_>) {
     let brokers = &lint.cluster.brokers;

@@ -10,7 +10,7 @@ use report::not_simulated::NotSimulated;
 use super::LintContext;
 use crate::action::ActionKind;
 use crate::admin::AdminToolCommand;
-use crate::client::ClientEntry;
+use crate::clients::client::ClientEntry;
 use crate::cluster::topic::SettingsOf;
 use crate::cluster::{versions, zoo_cfg};
 use crate::expression::selector::is_zone;

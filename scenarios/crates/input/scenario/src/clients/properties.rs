@@ -15,7 +15,7 @@ use crate::syntax::table_writer::{Table, Value};
 /// The properties that name plug-ins, which may have properties of their own.
 pub const PLUG_IN_PROPERTIES: [&str; 2] = ["interceptor.classes", "metric.reporters"];
 
-/// A client property that the model simulates. The declarations are in [`crate::client`].
+/// A client property that the model simulates. The declarations are in [`crate::clients::client`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientProperty {
     /// The Java client's name, such as `linger.ms`.

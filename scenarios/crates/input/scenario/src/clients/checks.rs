@@ -5,11 +5,11 @@ use kafka_client::GroupProtocol;
 use kafka_wire::release::KafkaRelease;
 use machine::Duration;
 
-use crate::client::{
+use crate::clients::client::{
     self, ClientEntry, ClientWorkload, ConsumerWorkload, DEFAULT_HEARTBEAT_INTERVAL, KnownServers,
     ProducerWorkload, SESSION_TIMEOUT, idempotence_blocker,
 };
-use crate::client_config_reader::{CONSUMER, PRODUCER};
+use crate::clients::config_reader::{CONSUMER, PRODUCER};
 use crate::cluster::topic;
 use crate::syntax::file_context::{FileContext, Located};
 use crate::syntax::limits;

@@ -8,8 +8,8 @@ use serde_json::json;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::client::{CONSUMER_PROPERTIES, PRODUCER_PROPERTIES};
-use crate::client_properties::{ClientProperties, ClientProperty, PLUG_IN_PROPERTIES};
+use crate::clients::client::{CONSUMER_PROPERTIES, PRODUCER_PROPERTIES};
+use crate::clients::properties::{ClientProperties, ClientProperty, PLUG_IN_PROPERTIES};
 use crate::cluster::topic::is_other_setting;
 use crate::syntax::file_context::{FileContext, Located, Span};
 use crate::syntax::limits;

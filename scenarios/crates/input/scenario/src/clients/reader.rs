@@ -7,8 +7,9 @@ use serde_json::{Value as Json, json};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::client_config_reader::{CONSUMER, PRODUCER, PropertyNames, read_with};
-use crate::client_properties::ClientProperties;
+use crate::clients::config_reader::{CONSUMER, PRODUCER, PropertyNames, read_with};
+use crate::clients::properties::ClientProperties;
+use crate::clients::{checks, java};
 use crate::cluster::topic;
 use crate::expression::selector::{self};
 use crate::syntax::file_context::{FileContext, NOWHERE};
@@ -16,14 +17,13 @@ use crate::syntax::keys::Keys;
 use crate::syntax::limits;
 use crate::syntax::table_reader::{TableReader, describe, int32};
 use crate::syntax::table_writer::{Table, Value};
-use crate::{client_checks, java};
 
-use crate::client::{
+use crate::clients::checks::{check_addresses, check_path};
+use crate::clients::client::{
     Acks, CONSUMER_PROPERTIES, ClientEntry, ClientWorkload, ConsumerWorkload, GIVES_UP, INTERVAL,
     KnownServers, PRODUCER_PROPERTIES, ProducerWorkload, RECORD_BYTES, SESSION_TIMEOUT,
     TRANSACTIONS, WORKLOADS, ZNODE_BYTES, ZNODE_INTERVAL_MIN, workload_names,
 };
-use crate::client_checks::{check_addresses, check_path};
 
 /// The schema of a client: one alternative per workload.
 pub fn schema() -> Json {
@@ -252,7 +252,7 @@ pub fn check(client: &ClientEntry, fields: &TableReader<'_>) {
             Keys::check(transaction_keys, transactions, fields);
         }
     }
-    client_checks::check(client, fields);
+    checks::check(client, fields);
 }
 
 fn read_path(fields: &mut TableReader<'_>) -> Option<String> {
@@ -316,7 +316,7 @@ fn read_produce(
     Keys::read(load_keys, &mut load, fields);
     let ProducerWorkload { records, batches, .. } = load;
     let produce = ProducerWorkload { every: every?, records, batches, ..producer? };
-    client_checks::check_load(&produce, fields);
+    checks::check_load(&produce, fields);
     Some(produce)
 }
 
@@ -344,7 +344,7 @@ fn read_producer(
     if let Some(partition) = produce.partition {
         fields.cx.mention(&format!("{}-{partition}", produce.topic), &fields.key_span("partition"));
     }
-    client_checks::check_producer(&produce, fields);
+    checks::check_producer(&produce, fields);
     Some(produce)
 }
 
@@ -453,7 +453,7 @@ fn read_consume(
     Keys::read(processing_keys, &mut consume, fields);
 
     consume.topic = topic?;
-    client_checks::check_consumer(&consume, fields);
+    checks::check_consumer(&consume, fields);
     Some(consume)
 }
 
@@ -475,7 +475,7 @@ fn read_protocol(fields: &mut TableReader<'_>) -> Option<GroupProtocol> {
     match assignor? {
         "cooperative-sticky" => Some(GroupProtocol::Cooperative),
         "uniform" => {
-            client_checks::report_assignor("classic", "uniform", fields);
+            checks::report_assignor("classic", "uniform", fields);
             None
         }
         _ => None,

@@ -11,9 +11,9 @@ use machine::Duration;
 use serde::{Deserialize, Serialize};
 pub use zookeeper::workload::GivesUp;
 
-use crate::client_properties::{ClientProperties, ClientProperty, PropertyValues};
+use crate::clients::java::JavaProgram;
+use crate::clients::properties::{ClientProperties, ClientProperty, PropertyValues};
 use crate::expression::selector::Selector;
-use crate::java::JavaProgram;
 use crate::syntax::file_context::Located;
 use crate::syntax::limits;
 
