@@ -6,7 +6,7 @@ use machine::SortedSet;
 use crate::model::Scenario;
 use crate::names::ScenarioNames;
 use crate::syntax::file_context::FileContext;
-use crate::verbs;
+use crate::timeline::verbs;
 
 /// Reports the steps that name a directory which one of their nodes does not have.
 pub(crate) fn check(scenario: &Scenario, cluster: &Cluster, cx: &FileContext) {

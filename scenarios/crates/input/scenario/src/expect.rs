@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::clients::client::{workload_named, workload_names};
-pub use crate::coverage_points::COVERAGE_POINTS;
 use crate::expression::condition::{self, StatedCondition};
 use crate::expression::selector::{self, Selector, parse_clients};
 use crate::known_issue::KnownIssue;
@@ -19,6 +18,7 @@ use crate::syntax::lexer::{Lexer, Parse, SyntaxError, parse_text};
 use crate::syntax::table_reader::{TableReader, keyword_of, string_or_table, text};
 use crate::syntax::table_writer::{Table, Value};
 use crate::syntax::time::{self, DurationRange, TimePoint, Window};
+pub use crate::timeline::coverage_points::COVERAGE_POINTS;
 
 /// A condition and the window in which it is expected.
 pub type WindowedCondition = (StatedCondition, Located<Window>);

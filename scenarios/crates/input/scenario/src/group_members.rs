@@ -5,12 +5,12 @@ use std::borrow::Cow;
 
 use kafka_client::GroupProtocol;
 
-use crate::action::ActionKind;
 use crate::clients::client::{ClientEntry, ClientWorkload, ConsumerWorkload};
 use crate::expression::selector::Selector;
 use crate::model::Scenario;
-use crate::step::StepTime;
 use crate::syntax::file_context::FileContext;
+use crate::timeline::action::ActionKind;
+use crate::timeline::step::StepTime;
 
 impl Scenario {
     /// Returns this scenario with one client per group member, and with the new members as the

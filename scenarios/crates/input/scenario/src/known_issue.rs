@@ -10,8 +10,8 @@ use report::style::first_names;
 use serde::{Deserialize, Serialize};
 use zookeeper::release::ZooKeeperRelease;
 
-use crate::action::{Action, ActionKind};
-use crate::admin::AdminToolCommand;
+use crate::timeline::action::{Action, ActionKind};
+use crate::timeline::admin::AdminToolCommand;
 use IssueTrigger::*;
 
 /// The description of a known issue, as shown in reports and documentation.

@@ -33,18 +33,14 @@
 //! code constructs scenarios with [`build`] and edits their fields. [`Scenario::check`] validates
 //! any scenario against a cluster, and reports the same diagnostics as the parser.
 
-pub mod action;
-pub mod admin;
 pub mod application;
 pub mod application_contract;
 pub mod application_io;
 pub mod application_secrets;
 pub mod build;
-pub mod chaos;
 mod clients;
 mod cluster;
 mod commands;
-mod coverage_points;
 mod directory;
 pub mod expect;
 mod expression;
@@ -53,29 +49,24 @@ pub mod known_issue;
 mod lint;
 mod model;
 mod names;
-pub mod node_change;
 mod parser;
 pub mod plan;
 pub mod postgres_template;
 mod print;
 pub mod record;
 mod references;
-mod request;
-pub mod roll;
 mod scenario_error;
 pub mod schema;
 mod seeds;
-pub mod step;
 mod step_times;
 mod syntax;
 pub mod target_cluster;
 mod time_checks;
-pub mod tool;
+mod timeline;
 mod validation;
-pub mod verbs;
 
-pub use request::RequestApi;
-pub use verbs::VERBS;
+pub use timeline::request::RequestApi;
+pub use timeline::verbs::VERBS;
 
 pub use ::cluster::diagnostic::Diagnostic;
 pub use clients::{client, java, properties as client_properties};
@@ -96,5 +87,6 @@ pub use syntax::formatter::format_source;
 pub use syntax::table_reader::toml_string;
 pub use syntax::time;
 pub use target_cluster::{TargetCluster, move_to_variant};
+pub use timeline::{action, admin, chaos, node_change, roll, step, tool, verbs};
 
 pub use validation::ParsedSelector;

@@ -4,16 +4,16 @@ use cluster::Cluster;
 use kafka_wire::topic_names;
 use machine::{Duration, SortedMap};
 
-use crate::action::ActionKind;
-use crate::admin::AdminAction;
 use crate::application::Application;
-use crate::chaos::ChaosSection;
 use crate::clients::client::ClientEntry;
 use crate::clients::java::JavaProgram;
 use crate::cluster::section::{self as cluster_section, ClusterSection};
 use crate::expect::Expectations;
-use crate::step::StepEntry;
 use crate::syntax::file_context::{Located, Source};
+use crate::timeline::action::ActionKind;
+use crate::timeline::admin::AdminAction;
+use crate::timeline::chaos::ChaosSection;
+use crate::timeline::step::StepEntry;
 
 /// A cluster, its clients, a timeline and expectations.
 ///

@@ -12,7 +12,6 @@ use kafka_wire::topic_names;
 use machine::{SortedMap, SortedSet};
 
 use crate::Scenario;
-use crate::admin::AdminToolCommand;
 use crate::clients::client::ClientWorkload;
 use crate::cluster::generated_nodes::ServerLists;
 use crate::cluster::section::{ServerSource, nodes_matching};
@@ -20,10 +19,11 @@ use crate::expression::selector::{
     NameKind, NodeState, Selector, is_pattern, is_zone, matches_pattern,
 };
 use crate::references::{self, NameReference, Owner, ReferenceKind};
-use crate::request::DefaultSenders;
-use crate::step::StepTime;
 use crate::syntax::file_context::{FileContext, Located, Span};
 use crate::syntax::lexer::RESERVED;
+use crate::timeline::admin::AdminToolCommand;
+use crate::timeline::request::DefaultSenders;
+use crate::timeline::step::StepTime;
 
 const MIGRATE_TO: &str = "add `migrate-to = { controllers = 3 }` to [cluster]";
 

@@ -13,7 +13,8 @@ use crate::model::Scenario;
 use crate::names::IdKind;
 use crate::syntax::file_context::{FileContext, Located, NOWHERE};
 use crate::syntax::table_reader::TableReader;
-use crate::{application, chaos, expect, names, step, validation};
+use crate::timeline::{chaos, step};
+use crate::{application, expect, names, validation};
 
 /// Parses and validates a scenario. Returns all errors, ordered by location.
 ///

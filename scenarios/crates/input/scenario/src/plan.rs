@@ -19,8 +19,6 @@ pub use crate::expect::{Expectations, ExpectedOutage, WindowedCondition};
 pub use crate::expression::condition::StatedCondition as PlannedCondition;
 
 use crate::Scenario;
-use crate::action::{Action, ActionKind};
-use crate::admin::{AdminAction, AdminToolCommand};
 use crate::application::Application;
 use crate::clients::client::{ClientEntry, ClientWorkload, KnownServers};
 use crate::clients::java::JavaProgram;
@@ -28,9 +26,11 @@ use crate::cluster::classpath::ClasspathEntry;
 use crate::cluster::section::{KRaftOverrides, KafkaOverrides, ZooKeeperOverrides, client_address};
 use crate::expression::selector::Selector;
 use crate::names::ScenarioNames;
-use crate::step::{StepEntry, StepTime};
 use crate::syntax::time::{Anchor, TimePoint};
-use crate::tool::Tool;
+use crate::timeline::action::{Action, ActionKind};
+use crate::timeline::admin::{AdminAction, AdminToolCommand};
+use crate::timeline::step::{StepEntry, StepTime};
+use crate::timeline::tool::Tool;
 
 /// A scenario that is ready to run on one cluster with one seed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

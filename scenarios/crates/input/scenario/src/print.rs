@@ -6,7 +6,8 @@ use crate::clients;
 use crate::cluster::section as cluster_section;
 use crate::model::Scenario;
 use crate::syntax::table_writer::{Table, Value};
-use crate::{application, chaos, expect, step};
+use crate::timeline::{chaos, step};
+use crate::{application, expect};
 
 impl Scenario {
     /// Serialises the scenario to TOML. If the scenario is valid, [`crate::parse`] returns an equal

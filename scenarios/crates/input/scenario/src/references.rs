@@ -5,8 +5,6 @@
 use kafka_wire::id::TopicPartition;
 use machine::SortedSet;
 
-use crate::action::{Action, ActionKind};
-use crate::admin::AdminToolCommand;
 use crate::clients::client::{
     ClientEntry, ClientWorkload, KnownServers, ProducerWorkload, workload_named,
 };
@@ -17,10 +15,12 @@ use crate::expression::condition::{
 };
 use crate::expression::selector::{NameKind, NodeState, QuorumName, Role, Selector};
 use crate::model::Scenario;
-use crate::step::{StepEntry, StepTime};
 use crate::syntax::file_context::{Located, NOWHERE, Source, Span, is_in_file};
 use crate::syntax::table_reader::keyword_of;
 use crate::syntax::time::{Anchor, TimePoint, Window};
+use crate::timeline::action::{Action, ActionKind};
+use crate::timeline::admin::AdminToolCommand;
+use crate::timeline::step::{StepEntry, StepTime};
 
 /// A use of a name.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! The times at which steps can fire, as far as they are known before the run.
 
 use crate::Scenario;
-use crate::step::StepEntry;
 use crate::syntax::time::{Anchor, TimePoint};
+use crate::timeline::step::StepEntry;
 use machine::SortedMap;
 
 /// The bounds of a time that can differ between runs, in µs.

@@ -4,16 +4,16 @@
 //! Times that are valid but probably unintended are reported by [`crate::lint`].
 
 use crate::Scenario;
-use crate::action::ActionKind;
 use crate::cluster::section::ServerSource;
 use crate::expect::{ExpectedOutage, OutageEnd};
 use crate::expression::condition::Condition;
 use crate::expression::selector::Selector;
 use crate::names::ScenarioNames;
-use crate::step::{StepEntry, StepTime};
 use crate::step_times::StepTimes;
 use crate::syntax::file_context::{DiagnosticBuilder, FileContext, Located, Span};
 use crate::syntax::time::Window;
+use crate::timeline::action::ActionKind;
+use crate::timeline::step::{StepEntry, StepTime};
 use machine::SortedSet;
 
 /// Checks the times of all steps and expectations.

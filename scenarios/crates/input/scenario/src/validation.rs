@@ -15,7 +15,8 @@ use crate::syntax::file_context::{FileContext, Located, NOWHERE, Source};
 use crate::syntax::lexer::parse_text;
 use crate::syntax::table_reader::TableReader;
 use crate::syntax::time;
-use crate::{application, directory, group_members, names, references, step, time_checks};
+use crate::timeline::step;
+use crate::{application, directory, group_members, names, references, time_checks};
 
 impl Scenario {
     /// Reports everything that makes the scenario invalid on this cluster, ordered by location.

@@ -53,13 +53,13 @@ pub use verbs::*;
 pub use crate::application::IdLocation;
 pub use crate::application_contract::{Aggregate, Contract, OutputContract};
 pub use crate::application_io::{CallAction, CallFault, Sample};
-pub use crate::chaos::ChaosFault;
 pub use crate::clients::client::Acks;
 pub use crate::clients::client::GivesUp;
 pub use crate::cluster::section::ServerLists;
 pub use crate::expect::LossCause;
-pub use crate::roll::{Gate, RollOrder};
 pub use crate::syntax::time::{TimePoint, TimeSpan, Window};
+pub use crate::timeline::chaos::ChaosFault;
+pub use crate::timeline::roll::{Gate, RollOrder};
 
 use std::panic::Location;
 

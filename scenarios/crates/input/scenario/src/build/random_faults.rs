@@ -3,7 +3,7 @@
 use super::support::setters;
 use super::{Nodes, TimeSpan};
 use crate::ScenarioError;
-use crate::chaos::{ChaosFault, ChaosSection};
+use crate::timeline::chaos::{ChaosFault, ChaosSection};
 
 /// Limits on random faults; see [`random_faults`].
 #[derive(Clone, Debug)]

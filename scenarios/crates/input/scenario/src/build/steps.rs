@@ -8,16 +8,16 @@ use machine::Instant;
 
 use super::support::{Errors, collect_errors, setters, take};
 use super::{ConditionArg, Nodes, Setting};
-use crate::action::{Action, ActionKind};
-use crate::admin::{AdminAction, AdminToolCommand};
 use crate::expression::selector::Selector;
-use crate::node_change::NodeChange;
-use crate::request::{RequestApi, RequestEntry};
-use crate::roll::{Gate, Roll, RollOrder};
-use crate::step::{StepEntry, TimeKeys, default_id, trigger_key};
 use crate::syntax::file_context::NOWHERE;
 use crate::syntax::table_reader::TableReader;
 use crate::syntax::time::{TimePoint, TimeSpan, Window};
+use crate::timeline::action::{Action, ActionKind};
+use crate::timeline::admin::{AdminAction, AdminToolCommand};
+use crate::timeline::node_change::NodeChange;
+use crate::timeline::request::{RequestApi, RequestEntry};
+use crate::timeline::roll::{Gate, Roll, RollOrder};
+use crate::timeline::step::{StepEntry, TimeKeys, default_id, trigger_key};
 
 /// The kinds of steps that have options of their own.
 pub mod kind {

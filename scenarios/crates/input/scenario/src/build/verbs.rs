@@ -10,16 +10,16 @@ use machine::{Duration, JvmFault, SortedMap};
 use super::kind::{Admin, Reassignment, Roll, Start};
 use super::support::collect_errors;
 use super::{Nodes, Request, Setting, Step, Topic};
-use crate::action::{ActionKind, DiskAction, Filter};
-use crate::admin::{AdminAction, AdminToolCommand};
 use crate::clients::java::JavaProgram;
 use crate::expression::selector::Selector;
-use crate::request::error_code;
-use crate::roll::{self, TOOLS};
 use crate::syntax::file_context::NOWHERE;
 use crate::syntax::table_reader::TableReader;
 use crate::syntax::time::TimeSpan;
-use crate::tool::Tool;
+use crate::timeline::action::{ActionKind, DiskAction, Filter};
+use crate::timeline::admin::{AdminAction, AdminToolCommand};
+use crate::timeline::request::error_code;
+use crate::timeline::roll::{self, TOOLS};
+use crate::timeline::tool::Tool;
 
 /// Generates a function for each verb whose only argument is its target nodes.
 macro_rules! node_verbs {

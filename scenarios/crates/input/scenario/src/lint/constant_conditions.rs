@@ -7,7 +7,7 @@ use crate::expression::condition::{
     self, ComparisonOperator, Condition, NumericExpr, Predicate, StatedCondition,
 };
 use crate::expression::selector::{NodeState, Selector};
-use crate::step::StepTime;
+use crate::timeline::step::StepTime;
 
 /// The value of a condition, as far as it is known before the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

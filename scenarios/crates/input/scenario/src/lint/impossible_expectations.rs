@@ -5,11 +5,11 @@
 use broker::mechanism::HighWatermarkUnderMinIsr;
 
 use super::LintContext;
-use crate::admin::AdminToolCommand;
 use crate::cluster::topic::MIN_INSYNC;
 use crate::expect::COVERAGE_POINTS;
 use crate::references::{Owner, ReferenceKind};
-use crate::step::StepEntry;
+use crate::timeline::admin::AdminToolCommand;
+use crate::timeline::step::StepEntry;
 
 pub(super) fn check(lint: &LintContext<'_>) {
     check_topics_not_yet_created(lint);

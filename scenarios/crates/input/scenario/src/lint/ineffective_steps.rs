@@ -3,12 +3,12 @@
 //! settings that have no effect (W0610).
 
 use super::LintContext;
-use crate::action::{ActionKind, DiskAction};
-use crate::admin::AdminToolCommand;
 use crate::cluster::section::{ServerLists, ServerSource};
 use crate::references::{NameReference, Owner, ReferenceKind};
-use crate::step::{StepEntry, StepTime};
 use crate::syntax::file_context::{NOWHERE, Span};
+use crate::timeline::action::{ActionKind, DiskAction};
+use crate::timeline::admin::AdminToolCommand;
+use crate::timeline::step::{StepEntry, StepTime};
 use machine::SortedSet;
 
 pub(super) fn check(lint: &LintContext<'_>) {

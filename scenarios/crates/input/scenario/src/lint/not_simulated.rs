@@ -8,15 +8,15 @@ use report::finding_code::FindingCode;
 use report::not_simulated::NotSimulated;
 
 use super::LintContext;
-use crate::action::ActionKind;
-use crate::admin::AdminToolCommand;
 use crate::clients::client::ClientEntry;
 use crate::cluster::topic::SettingsOf;
 use crate::cluster::{versions, zoo_cfg};
 use crate::expression::selector::is_zone;
-use crate::node_change;
-use crate::step::StepEntry;
 use crate::syntax::file_context::{Located, Span};
+use crate::timeline::action::ActionKind;
+use crate::timeline::admin::AdminToolCommand;
+use crate::timeline::node_change;
+use crate::timeline::step::StepEntry;
 
 const THROTTLED_RATES: [&str; 2] =
     ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];

@@ -5,9 +5,9 @@ use kafka_wire::id::TopicPartition;
 use machine::SortedSet;
 
 use super::LintContext;
-use crate::action::ActionKind;
-use crate::admin::AdminToolCommand;
 use crate::expression::selector::{Role, Selector};
+use crate::timeline::action::ActionKind;
+use crate::timeline::admin::AdminToolCommand;
 
 /// The maximum depth to which `victims(…)` of other steps are resolved.
 const DEPTH_MAX: usize = 8;

@@ -1,5 +1,5 @@
 //! Step actions: faults, actions that end faults, and admin commands. Defines how each action is
-//! described and undone. [`crate::verbs`] defines how it is written.
+//! described and undone. [`crate::timeline::verbs`] defines how it is written.
 
 use std::fmt;
 
@@ -10,12 +10,12 @@ use locales::{Message, message};
 use machine::{Duration, JvmFault};
 use serde::{Deserialize, Serialize};
 
-use crate::admin::AdminAction;
 use crate::expression::selector::Selector;
-use crate::node_change::NodeChange;
-use crate::roll::{self, Roll};
 use crate::syntax::time;
-use crate::tool::Tool;
+use crate::timeline::admin::AdminAction;
+use crate::timeline::node_change::NodeChange;
+use crate::timeline::roll::{self, Roll};
+use crate::timeline::tool::Tool;
 
 /// A step's action and the nodes that it targets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -14,12 +14,12 @@ use crate::clients::checks::check_bootstrap;
 use crate::clients::reader::read_bootstrap;
 use crate::cluster::topic::{self, SettingsOf};
 use crate::expression::selector::partition_named;
-use crate::node_change::{check_release, read_release};
 use crate::syntax::file_context::Located;
 use crate::syntax::keys::Keys;
 use crate::syntax::limits;
 use crate::syntax::table_reader::{TableReader, read_expected_output};
 use crate::syntax::table_writer::{Table, Value};
+use crate::timeline::node_change::{check_release, read_release};
 
 /// One execution of an admin tool.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,7 +7,6 @@ use machine::{Duration, JvmFault};
 use serde_json::json;
 use toml::de::DeTable;
 
-use crate::action::{Action, ActionKind, DiskAction, Filter};
 use crate::clients;
 use crate::cluster::topic;
 use crate::expression::selector::{self, NameKind, Selector};
@@ -15,7 +14,8 @@ use crate::syntax::file_context::{FileContext, Located, NOWHERE, Span};
 use crate::syntax::table_reader::{TableReader, integer, keyword_of, look_up, number};
 use crate::syntax::table_writer::{Table, Value};
 use crate::syntax::{limits, time};
-use crate::{admin, node_change, request, roll, tool};
+use crate::timeline::action::{Action, ActionKind, DiskAction, Filter};
+use crate::timeline::{admin, node_change, request, roll, tool};
 
 /// A value of a step's `do` key.
 pub struct Verb {
@@ -47,9 +47,9 @@ enum VerbKeys {
         /// Returns `false`, and writes nothing, if the action belongs to another verb.
         write: fn(&ActionKind, &mut Table) -> bool,
     },
-    /// The keys of [`crate::admin`].
+    /// The keys of [`crate::timeline::admin`].
     Admin { needs_kraft: bool },
-    /// The keys of [`crate::request`].
+    /// The keys of [`crate::timeline::request`].
     Request,
 }
 

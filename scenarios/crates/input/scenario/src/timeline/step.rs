@@ -7,15 +7,15 @@ use kafka_wire::error;
 use machine::{Duration, Instant};
 use serde_json::Value as Json;
 
-use crate::action::{Action, ActionKind};
-use crate::coverage_points::COVERAGE_POINTS;
 use crate::expression::condition::{self, StatedCondition};
-use crate::request::{self, RequestEntry};
 use crate::syntax::file_context::{Located, Span};
 use crate::syntax::table_reader::{TableReader, describe};
 use crate::syntax::table_writer::{Table, Value};
 use crate::syntax::time::{self, Anchor, TimePoint, Window};
-use crate::verbs::{self, VERBS};
+use crate::timeline::action::{Action, ActionKind};
+use crate::timeline::coverage_points::COVERAGE_POINTS;
+use crate::timeline::request::{self, RequestEntry};
+use crate::timeline::verbs::{self, VERBS};
 
 /// A step as written in the scenario. Comparisons ignore its location.
 #[derive(Clone, Debug, Eq)]
