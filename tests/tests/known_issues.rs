@@ -470,7 +470,7 @@ write, or a client
 [whose known brokers are all lost](../../scenarios/library/client-metadata-lists-only-dead-brokers.toml).
 
 `rehearsal explain NAME` prints one entry. This page is generated from
-`scenarios/crates/input/scenario/src/known_issue.rs`.
+`scenarios/crates/input/scenario/src/expect/known_issue.rs`.
 ";
 
 #[test]

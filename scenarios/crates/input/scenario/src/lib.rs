@@ -45,7 +45,6 @@ mod directory;
 pub mod expect;
 mod expression;
 mod group_members;
-pub mod known_issue;
 mod lint;
 mod model;
 mod names;
@@ -74,6 +73,7 @@ pub use cluster::{
     classpath, kafka_variant, mechanisms, quorum_changes, section as cluster_section, versions,
     zoo_cfg,
 };
+pub use expect::known_issue;
 pub use expression::{cluster_query, condition, selector};
 pub use model::Scenario;
 pub use names::ScenarioNames;

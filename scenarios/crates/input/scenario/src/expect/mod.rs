@@ -3,15 +3,17 @@
 //! `allowed-losses`, `recovery-phase` and `known-issues` configure the invariants. They never
 //! change the result of an expectation.
 
+pub mod known_issue;
+
 use locales::{Phrase, phrase};
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::clients::client::{workload_named, workload_names};
+use crate::expect::known_issue::KnownIssue;
 use crate::expression::condition::{self, StatedCondition};
 use crate::expression::selector::{self, Selector, parse_clients};
-use crate::known_issue::KnownIssue;
 use crate::syntax::file_context::{FileContext, Located};
 use crate::syntax::keys::Keys;
 use crate::syntax::lexer::{Lexer, Parse, SyntaxError, parse_text};
