@@ -5,7 +5,7 @@ use cluster::shell;
 use report::style::escape_control_chars;
 
 use crate::application::Application;
-use crate::application_secrets::Secrets;
+use crate::application::secrets::Secrets;
 use crate::syntax::file_context::FileContext;
 use crate::{Scenario, ScenarioError};
 

@@ -34,9 +34,6 @@
 //! any scenario against a cluster, and reports the same diagnostics as the parser.
 
 pub mod application;
-pub mod application_contract;
-pub mod application_io;
-pub mod application_secrets;
 pub mod build;
 mod clients;
 mod cluster;
@@ -50,7 +47,6 @@ mod model;
 mod names;
 mod parser;
 pub mod plan;
-pub mod postgres_template;
 mod print;
 pub mod record;
 mod references;
@@ -68,6 +64,10 @@ pub use timeline::request::RequestApi;
 pub use timeline::verbs::VERBS;
 
 pub use ::cluster::diagnostic::Diagnostic;
+pub use application::{
+    contract as application_contract, io as application_io, postgres_template,
+    secrets as application_secrets,
+};
 pub use clients::{client, java, properties as client_properties};
 pub use cluster::{
     classpath, kafka_variant, mechanisms, quorum_changes, section as cluster_section, versions,

@@ -6,7 +6,7 @@ use cluster::Cluster;
 use cluster::setting_origins::modelled_keys;
 use report::run::Run;
 
-use crate::application_secrets::Secrets;
+use crate::application::secrets::Secrets;
 use crate::cluster::kafka_variant::KafkaVariant;
 use crate::cluster::section::{ServerLists, ServerSource};
 use crate::syntax::file_context::Located;

@@ -3,9 +3,9 @@
 use cluster::RestartPolicy;
 
 use super::support::setters;
+use crate::application::contract::Contract;
+use crate::application::io::{CallFault, Sample};
 use crate::application::{self, IdLocation};
-use crate::application_contract::Contract;
-use crate::application_io::{CallFault, Sample};
 use crate::syntax::time::TimeSpan;
 
 /// `[application]`; see [`application()`].

@@ -51,8 +51,8 @@ pub use steps::{Request, Step, kind, request};
 pub use verbs::*;
 
 pub use crate::application::IdLocation;
-pub use crate::application_contract::{Aggregate, Contract, OutputContract};
-pub use crate::application_io::{CallAction, CallFault, Sample};
+pub use crate::application::contract::{Aggregate, Contract, OutputContract};
+pub use crate::application::io::{CallAction, CallFault, Sample};
 pub use crate::clients::client::Acks;
 pub use crate::clients::client::GivesUp;
 pub use crate::cluster::section::ServerLists;

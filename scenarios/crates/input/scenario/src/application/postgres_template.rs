@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use crate::application_io::InvalidSyntax;
+use crate::application::io::InvalidSyntax;
 
 /// The database from which clones are created and dropped. It cannot be the template, because
 /// PostgreSQL does not clone a database that has connections.

@@ -1,6 +1,11 @@
 //! The `[application]` table: a user's program that runs as nodes of the simulation, and the
 //! guarantees that it claims.
 
+pub mod contract;
+pub mod io;
+pub mod postgres_template;
+pub mod secrets;
+
 use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
@@ -9,11 +14,11 @@ use cluster::RestartPolicy;
 use machine::Duration;
 use serde::{Deserialize, Serialize};
 
-use crate::application_contract::{self, Contract};
-use crate::application_io::{
+use crate::application::contract::Contract;
+use crate::application::io::{
     CALL_ACTIONS, CallFault, Dependency, HttpInput, InvalidSyntax, Sample,
 };
-use crate::postgres_template::PostgresTemplate;
+use crate::application::postgres_template::PostgresTemplate;
 use crate::syntax::file_context::{FileContext, Located, NOWHERE};
 use crate::syntax::keys::Keys;
 use crate::syntax::limits;
@@ -444,7 +449,7 @@ fn result_keys(results: &mut ResultOptions, keys: &mut Keys<'_, '_>) {
     keys.key("results", "Shell commands that print one result per line")
         .texts(&mut results.commands);
     keys.key("contract", "What the results must be, where that differs from the strict default")
-        .table(&mut results.contract, application_contract::read, application_contract::write);
+        .table(&mut results.contract, contract::read, contract::write);
     keys.key(
         "match",
         "Without an input, where a record has its id: key, value, header:NAME or json:FIELD",
@@ -574,7 +579,7 @@ pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
     fields.not_both_set(real_clock, dependencies);
     fields.not_both_set(any_input, ("sends", application.results.sends.is_some()));
     fields.not_both_set(any_input, ("match", application.results.id_location.is_some()));
-    application_contract::check(application.contract(), application.input.samples.len(), fields);
+    contract::check(application.contract(), application.input.samples.len(), fields);
     fields.not_both_set(
         ("output", application.results.output.is_some()),
         ("first-effect-takes", application.process.first_effect_takes.is_some()),
