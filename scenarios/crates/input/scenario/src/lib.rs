@@ -35,30 +35,23 @@
 
 pub mod application;
 pub mod build;
+mod check;
 mod clients;
 mod cluster;
 mod commands;
-mod directory;
 pub mod expect;
 mod expression;
-mod group_members;
-mod lint;
 mod model;
-mod names;
 mod parser;
 pub mod plan;
 mod print;
 pub mod record;
-mod references;
 mod scenario_error;
 pub mod schema;
 mod seeds;
-mod step_times;
 mod syntax;
 pub mod target_cluster;
-mod time_checks;
 mod timeline;
-mod validation;
 
 pub use timeline::request::RequestApi;
 pub use timeline::verbs::VERBS;
@@ -68,6 +61,7 @@ pub use application::{
     contract as application_contract, io as application_io, postgres_template,
     secrets as application_secrets,
 };
+pub use check::names::ScenarioNames;
 pub use clients::{client, java, properties as client_properties};
 pub use cluster::{
     classpath, kafka_variant, mechanisms, quorum_changes, section as cluster_section, versions,
@@ -76,7 +70,6 @@ pub use cluster::{
 pub use expect::known_issue;
 pub use expression::{cluster_query, condition, selector};
 pub use model::Scenario;
-pub use names::ScenarioNames;
 pub use parser::{
     parse, parse_application_options, parse_with_application, parse_with_patches, read_cluster,
 };
@@ -89,4 +82,4 @@ pub use syntax::time;
 pub use target_cluster::{TargetCluster, move_to_variant};
 pub use timeline::{action, admin, chaos, node_change, roll, step, tool, verbs};
 
-pub use validation::ParsedSelector;
+pub use check::validation::ParsedSelector;

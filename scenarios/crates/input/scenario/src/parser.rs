@@ -7,14 +7,15 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::application::ApplicationOverrides;
+use crate::check::names::IdKind;
+use crate::check::{names, validation};
 use crate::clients;
 use crate::cluster::section::{self as cluster_section, ClusterSection};
 use crate::model::Scenario;
-use crate::names::IdKind;
 use crate::syntax::file_context::{FileContext, Located, NOWHERE};
 use crate::syntax::table_reader::TableReader;
 use crate::timeline::{chaos, step};
-use crate::{application, expect, names, validation};
+use crate::{application, expect};
 
 /// Parses and validates a scenario. Returns all errors, ordered by location.
 ///

@@ -20,12 +20,12 @@ pub use crate::expression::condition::StatedCondition as PlannedCondition;
 
 use crate::Scenario;
 use crate::application::Application;
+use crate::check::names::ScenarioNames;
 use crate::clients::client::{ClientEntry, ClientWorkload, KnownServers};
 use crate::clients::java::JavaProgram;
 use crate::cluster::classpath::ClasspathEntry;
 use crate::cluster::section::{KRaftOverrides, KafkaOverrides, ZooKeeperOverrides, client_address};
 use crate::expression::selector::Selector;
-use crate::names::ScenarioNames;
 use crate::syntax::time::{Anchor, TimePoint};
 use crate::timeline::action::{Action, ActionKind};
 use crate::timeline::admin::{AdminAction, AdminToolCommand};

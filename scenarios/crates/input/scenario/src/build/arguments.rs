@@ -7,14 +7,15 @@ use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
 
 use super::support::Errors;
+use crate::Scenario;
+use crate::check::validation::{ParsedSelector, parse_condition, whole};
+use crate::check::{names, references};
 use crate::expect::parse_client_work;
 use crate::expression::condition::{Condition, StatedCondition};
 use crate::expression::selector::{self, Selector};
 use crate::syntax::file_context::{FileContext, NOWHERE};
 use crate::syntax::lexer::parse_text;
 use crate::syntax::time::TimePoint;
-use crate::validation::{ParsedSelector, parse_condition, whole};
-use crate::{Scenario, names, references};
 
 /// The beginning of the run.
 pub const START: TimePoint = TimePoint::START;

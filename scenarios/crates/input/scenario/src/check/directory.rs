@@ -3,8 +3,8 @@
 use cluster::Cluster;
 use machine::SortedSet;
 
+use crate::check::names::ScenarioNames;
 use crate::model::Scenario;
-use crate::names::ScenarioNames;
 use crate::syntax::file_context::FileContext;
 use crate::timeline::verbs;
 

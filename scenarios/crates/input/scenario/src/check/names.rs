@@ -12,13 +12,13 @@ use kafka_wire::topic_names;
 use machine::{SortedMap, SortedSet};
 
 use crate::Scenario;
+use crate::check::references::{self, NameReference, Owner, ReferenceKind};
 use crate::clients::client::ClientWorkload;
 use crate::cluster::generated_nodes::ServerLists;
 use crate::cluster::section::{ServerSource, nodes_matching};
 use crate::expression::selector::{
     NameKind, NodeState, Selector, is_pattern, is_zone, matches_pattern,
 };
-use crate::references::{self, NameReference, Owner, ReferenceKind};
 use crate::syntax::file_context::{FileContext, Located, Span};
 use crate::syntax::lexer::RESERVED;
 use crate::timeline::admin::AdminToolCommand;

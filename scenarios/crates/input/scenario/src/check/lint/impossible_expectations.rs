@@ -5,9 +5,9 @@
 use broker::mechanism::HighWatermarkUnderMinIsr;
 
 use super::LintContext;
+use crate::check::references::{Owner, ReferenceKind};
 use crate::cluster::topic::MIN_INSYNC;
 use crate::expect::COVERAGE_POINTS;
-use crate::references::{Owner, ReferenceKind};
 use crate::timeline::admin::AdminToolCommand;
 use crate::timeline::step::StepEntry;
 

@@ -1,15 +1,15 @@
 //! Validates the times of a scenario: nothing after its end, no window that ends before it begins,
 //! and no quorum expected after the loss of a majority.
 //!
-//! Times that are valid but probably unintended are reported by [`crate::lint`].
+//! Times that are valid but probably unintended are reported by [`crate::check::lint`].
 
 use crate::Scenario;
+use crate::check::names::ScenarioNames;
+use crate::check::step_times::StepTimes;
 use crate::cluster::section::ServerSource;
 use crate::expect::{ExpectedOutage, OutageEnd};
 use crate::expression::condition::Condition;
 use crate::expression::selector::Selector;
-use crate::names::ScenarioNames;
-use crate::step_times::StepTimes;
 use crate::syntax::file_context::{DiagnosticBuilder, FileContext, Located, Span};
 use crate::syntax::time::Window;
 use crate::timeline::action::ActionKind;

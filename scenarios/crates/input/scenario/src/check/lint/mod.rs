@@ -15,9 +15,9 @@ use cluster::diagnostic::Diagnostic;
 use report::not_simulated::NotSimulated;
 
 use crate::Scenario;
-use crate::names::ScenarioNames;
-use crate::references::{self, NameReference};
-use crate::step_times::StepTimes;
+use crate::check::names::ScenarioNames;
+use crate::check::references::{self, NameReference};
+use crate::check::step_times::StepTimes;
 use crate::syntax::file_context::FileContext;
 
 impl Scenario {

@@ -5,18 +5,19 @@ use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
 use machine::Duration;
 
+use crate::application;
+use crate::check::names::IdKind;
+use crate::check::{directory, group_members, names, references, time_checks};
 use crate::clients;
 use crate::cluster::{section as cluster_section, topic};
 use crate::expression::condition::{self, StatedCondition};
 use crate::expression::selector::{self, Selector};
 use crate::model::Scenario;
-use crate::names::IdKind;
 use crate::syntax::file_context::{FileContext, Located, NOWHERE, Source};
 use crate::syntax::lexer::parse_text;
 use crate::syntax::table_reader::TableReader;
 use crate::syntax::time;
 use crate::timeline::step;
-use crate::{application, directory, group_members, names, references, time_checks};
 
 impl Scenario {
     /// Reports everything that makes the scenario invalid on this cluster, ordered by location.

@@ -3,8 +3,8 @@
 //! settings that have no effect (W0610).
 
 use super::LintContext;
+use crate::check::references::{NameReference, Owner, ReferenceKind};
 use crate::cluster::section::{ServerLists, ServerSource};
-use crate::references::{NameReference, Owner, ReferenceKind};
 use crate::syntax::file_context::{NOWHERE, Span};
 use crate::timeline::action::{ActionKind, DiskAction};
 use crate::timeline::admin::AdminToolCommand;
