@@ -151,11 +151,6 @@ impl<K, V> SortedMap<K, V> {
         (!self.entries.is_empty()).then(|| self.entries.remove(0))
     }
 
-    /// Removes the entry with the highest key.
-    pub fn pop_last(&mut self) -> Option<(K, V)> {
-        self.entries.pop()
-    }
-
     /// Removes the entries for which `is_kept` is false.
     pub fn retain(&mut self, mut is_kept: impl FnMut(&K, &mut V) -> bool) {
         self.entries.retain_mut(|(key, value)| is_kept(key, value));

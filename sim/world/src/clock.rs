@@ -2,7 +2,7 @@
 //! wall clock that may also jump. The arithmetic uses integers only and is exact in both
 //! directions.
 
-use machine::{Duration, Instant, WallTime};
+use machine::{Instant, WallTime};
 
 /// The start of the simulated wall clock (2024-01-01T00:00:00Z), in µs since the Unix epoch.
 pub const CALENDAR_START: u64 = 1_704_067_200_000_000;
@@ -48,11 +48,6 @@ impl NodeClock {
     pub(crate) fn wall_time(&self, at: u64) -> WallTime {
         let steady = CALENDAR_START + self.now(at).as_micros();
         WallTime::from_micros(steady.saturating_add_signed(self.wall_offset_micros))
-    }
-
-    /// The absolute wall clock error at world time `at`.
-    pub(crate) fn error(&self, at: u64) -> Duration {
-        Duration::from_micros(self.wall_time(at).as_micros().abs_diff(CALENDAR_START + at))
     }
 
     /// The first world time at which the monotonic clock shows `moment` or later.

@@ -504,11 +504,6 @@ impl<M: Machine> World<M> {
         self.node(node).clock.wall_time(self.now().as_micros())
     }
 
-    /// The difference between a node's wall clock and the true time.
-    pub fn clock_error(&self, node: NodeId) -> Duration {
-        self.node(node).clock.error(self.now().as_micros())
-    }
-
     /// A file's bytes as its machine would read them now.
     pub fn file(&self, node: NodeId, path: &str) -> Option<Bytes> {
         self.node(node).disks.at(path).read(path, 0, usize::MAX).ok()

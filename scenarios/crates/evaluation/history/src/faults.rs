@@ -463,17 +463,6 @@ impl Faults {
         local + link.saturating_mul(work.packets)
     }
 
-    /// Whether the node, its disk, or one of its links to `peers` is slowed down at all.
-    pub fn is_slow(&self, node: NodeId, peers: &[NodeId]) -> bool {
-        self.active_on(node).any(|kind| match kind {
-            FaultKind::ServiceTime(_) | FaultKind::SyncLatency(_) => true,
-            FaultKind::Latency(to, _) | FaultKind::BadLink(to) | FaultKind::Held(to) => {
-                self.is_on(to, peers)
-            }
-            _ => false,
-        })
-    }
-
     fn is_on(&self, host: HostId, nodes: &[NodeId]) -> bool {
         nodes.iter().any(|node| self.hosts[node.0 as usize] == host)
     }

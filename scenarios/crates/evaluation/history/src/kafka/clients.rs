@@ -66,8 +66,6 @@ pub struct ObservedClientConfig {
     /// The topic that the client writes to transactionally, and how long each transaction stays
     /// open.
     transactions: Option<(Arc<str>, Duration)>,
-    /// A group member's `session.timeout.ms`.
-    pub session_timeout: Duration,
     pub protocol: GroupProtocol,
     /// The consumer application's processing time per record.
     pub processing_time: Duration,
@@ -116,8 +114,6 @@ pub struct ObservedMembership {
     /// The group's partitions that no running member is consuming, each with the arrival time of
     /// its first new record.
     orphans: SortedMap<PartitionKey, Instant>,
-    /// When the current process last asked to leave its group.
-    pub(super) left_at: Option<Instant>,
 }
 
 /// The commands of an admin tool.
@@ -214,8 +210,6 @@ pub struct PendingBatch {
 struct ConsumerPartition {
     /// The time by which the next fetch should succeed.
     fetch_due_at: Instant,
-    /// Whether a request has failed since the last successful fetch.
-    has_failed: bool,
     /// When a fetch last returned no records.
     empty_at: Instant,
     /// The end offset and append time of records that the leader has appended but that have not
@@ -264,7 +258,6 @@ impl ObservedKafkaClient {
             transactions: producer
                 .zip(transactions)
                 .map(|(producer, each)| (producer.topic.clone(), each.duration + producer.linger)),
-            session_timeout: group.map(|group| group.session_timeout).unwrap_or_default(),
             protocol: group.map(|group| group.protocol.clone()).unwrap_or_default(),
             processing_time: consumer.map(|consumer| consumer.processing_time).unwrap_or_default(),
             metadata_age_max: consumer
@@ -449,21 +442,6 @@ impl ObservedKafkaClient {
             }
         }
         longest
-    }
-
-    /// Whether the client's wait on `partition`, if any, is for a request sent to a broker other
-    /// than `leader`. The destination of a fetch is unknown, so any fetch that has not failed yet
-    /// counts.
-    pub fn awaits_other_broker(&self, partition: PartitionKey, leader: BrokerId) -> bool {
-        let pending = self
-            .producer
-            .partitions
-            .get(&partition)
-            .and_then(|state| state.pending.values().next());
-        match pending {
-            Some(batch) => batch.last_sent.is_some_and(|(_, to)| to != leader),
-            None => self.consumer.partitions.get(&partition).is_some_and(|state| !state.has_failed),
-        }
     }
 
     /// Records that the application called `commitTransaction` or `abortTransaction`, or ran an
@@ -730,7 +708,6 @@ impl ObservedKafkaClient {
         let fetch_due_at = now + self.config.fetch_wait;
         self.consumer.partitions.entry(key).or_insert_with(|| ConsumerPartition {
             fetch_due_at,
-            has_failed: false,
             empty_at: Instant::ZERO,
             unread: VecDeque::new(),
             is_taken_over: false,
@@ -868,7 +845,6 @@ impl ObservedKafkaClient {
     pub(super) fn fetch_failed(&mut self, key: PartitionKey, now: Instant) {
         let partition = self.consuming_mut(key, now);
         partition.fetch_due_at = partition.fetch_due_at.min(now);
-        partition.has_failed = true;
         partition.read_replica = None;
     }
 
@@ -903,7 +879,6 @@ impl ObservedKafkaClient {
     fn fetch_succeeded(&mut self, key: PartitionKey, now: Moment) {
         let next = now.at + self.config.fetch_wait;
         let partition = self.consuming_mut(key, now.at);
-        partition.has_failed = false;
         let due_at = std::mem::replace(&mut partition.fetch_due_at, next);
         if !partition.is_taken_over {
             self.waits.end(Some(key.index()), Symptom::CannotRead, due_at, now);

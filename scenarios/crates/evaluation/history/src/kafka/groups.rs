@@ -24,9 +24,6 @@ pub struct ObservedGroups {
 struct ObservedGroup {
     generation: i32,
     members: u32,
-    is_rebalancing: bool,
-    /// The latest possible session expiry times of members that died without leaving the group.
-    dead_sessions: Vec<Instant>,
     committed: SortedMap<TopicPartition, Offset>,
     /// The highest position that any member has reached in each partition.
     reached: SortedMap<PartitionKey, Offset>,
@@ -95,21 +92,6 @@ impl ObservedGroups {
         })
     }
 
-    pub fn is_rebalancing(&self, group: &str) -> bool {
-        self.groups.get(group).is_some_and(|group| group.is_rebalancing)
-    }
-
-    /// Whether the group still includes a member whose process has exited.
-    pub fn has_dead_member(&self, group: &str, now: Instant) -> bool {
-        self.groups.get(group).is_some_and(|group| group.dead_sessions.iter().any(|end| now < *end))
-    }
-
-    pub(super) fn member_died(&mut self, client: ClientKey, session_end: Instant) {
-        if let Some(group) = self.group_of(client) {
-            group.dead_sessions.push(session_end);
-        }
-    }
-
     pub(super) fn ids(&self) -> impl Iterator<Item = &Arc<str>> {
         self.groups.keys()
     }
@@ -132,11 +114,6 @@ impl ObservedGroups {
             GroupEvent::EpochBumped { epoch, members, .. } => {
                 group.generation = *epoch;
                 group.members = *members;
-                group.is_rebalancing = *members > 0;
-            }
-            GroupEvent::RebalanceStarted { .. } => group.is_rebalancing = true,
-            GroupEvent::Stable { .. } | GroupEvent::Reconciled { .. } => {
-                group.is_rebalancing = false
             }
             GroupEvent::OffsetCommitted(partition, offset) => {
                 group.committed.insert(partition.clone(), *offset);
@@ -144,9 +121,6 @@ impl ObservedGroups {
             GroupEvent::OffsetsRemoved { partitions, have_expired } => {
                 group.have_offsets_expired |= have_expired;
                 group.committed.retain(|name, _| !partitions.contains(name));
-            }
-            GroupEvent::MemberExpired(_) if !group.dead_sessions.is_empty() => {
-                group.dead_sessions.remove(0);
             }
             GroupEvent::Removed => group.generation = 0,
             _ => {}
@@ -271,9 +245,6 @@ impl KafkaState {
             }
             KafkaClientEvent::PollTimerExpired { .. } => {
                 self.clients[index].poll_timer_expired(now.at)
-            }
-            KafkaClientEvent::LeaveGroupSent => {
-                self.clients[index].membership.left_at = Some(now.at)
             }
             KafkaClientEvent::GroupRequestRejected { is_commit, code, .. } => {
                 self.clients[index].last_error = Some(RequestFailure::Error(*code));

@@ -304,17 +304,7 @@ impl KafkaState {
             }
             NodeRole::Client(key) => {
                 let now = self.moment();
-                let client = &mut self.clients[usize::from(key.0)];
-                let has_left = client
-                    .membership
-                    .left_at
-                    .take()
-                    .is_some_and(|at| now.at < at + client.config.request_timeout);
-                // A static member's next process takes over its session.
-                if !has_left && !client.is_static() {
-                    self.groups.member_died(key, now.at + client.config.session_timeout);
-                }
-                client.process_exited(now);
+                self.clients[usize::from(key.0)].process_exited(now);
                 self.transactions.process_exited(key);
             }
             NodeRole::Other => {}
@@ -870,7 +860,6 @@ impl KafkaState {
             KafkaClientEvent::PartitionsAssigned { .. }
             | KafkaClientEvent::PartitionsRevoked { .. }
             | KafkaClientEvent::PollTimerExpired { .. }
-            | KafkaClientEvent::LeaveGroupSent
             | KafkaClientEvent::GroupRequestRejected { .. }
             | KafkaClientEvent::HeartbeatAccepted { .. } => {
                 self.on_group_member_event(client, event)
@@ -926,6 +915,7 @@ impl KafkaState {
             | KafkaClientEvent::EndTxnSent { .. }
             | KafkaClientEvent::EndTxnAbandoned { .. }
             | KafkaClientEvent::JoinGroupEnded
+            | KafkaClientEvent::LeaveGroupSent
             | KafkaClientEvent::LeaderHintFollowed { .. }
             | KafkaClientEvent::CommitSent(_)
             | KafkaClientEvent::CommitAcknowledged

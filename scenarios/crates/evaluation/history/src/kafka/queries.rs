@@ -435,16 +435,6 @@ impl KafkaState {
         missing
     }
 
-    /// Whether a reader that has already started has yet to discover a newly added partition that
-    /// contains records.
-    pub fn has_unnoticed_partition(&self, reader: &Reader) -> bool {
-        reader.has_started
-            && self.partitions_of(reader).into_iter().any(|key| {
-                reader.partition(key).is_none()
-                    && self.partition(key).committed.end() > Offset::ZERO
-            })
-    }
-
     /// The partitions whose leaders lack the last batch that a running producer sent with acks=0
     /// since `since`. Batches sent in the last second are ignored.
     pub fn partitions_losing_records(
