@@ -4,6 +4,9 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use base64::Engine;
+use base64::alphabet::URL_SAFE;
+use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
 use serde::{Deserialize, Serialize};
 
 macro_rules! numbers {
@@ -73,7 +76,9 @@ impl BrokerEpoch {
 #[serde(into = "String", try_from = "String")]
 pub struct Uuid(pub u128);
 
-const BASE64: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+/// Like Java's decoder, this one ignores the four unused bits of an id's last character.
+const BASE64: GeneralPurpose =
+    GeneralPurpose::new(&URL_SAFE, NO_PAD.with_decode_allow_trailing_bits(true));
 
 impl Uuid {
     /// No id.
@@ -90,13 +95,8 @@ impl Uuid {
     }
 
     pub fn parse(text: &str) -> Option<Self> {
-        let digit = |letter: &u8| Some(BASE64.iter().position(|known| known == letter)? as u128);
-        if text.len() != 22 {
-            return None;
-        }
-        let (last, rest) = text.as_bytes().split_last()?;
-        let high = rest.iter().try_fold(0, |value, letter| Some(value << 6 | digit(letter)?))?;
-        Some(Self(high << 2 | digit(last)? >> 4))
+        let bytes = BASE64.decode(text).ok()?;
+        Some(Self(u128::from_be_bytes(bytes.try_into().ok()?)))
     }
 }
 
@@ -114,7 +114,7 @@ impl fmt::Debug for Uuid {
 
 impl From<Uuid> for String {
     fn from(id: Uuid) -> Self {
-        (0..22).map(|place| char::from(BASE64[(id.0 << (6 * place) >> 122) as usize])).collect()
+        BASE64.encode(id.0.to_be_bytes())
     }
 }
 

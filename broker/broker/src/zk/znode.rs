@@ -444,18 +444,6 @@ pub fn cluster_id_from_json(json: &[u8]) -> Option<String> {
     parse(json).map(|ZnodeJson { id }| id)
 }
 
-/// A cluster id of 16 random bytes, as 22 characters of URL-safe base64.
-pub fn encode_cluster_id(random: [u8; 16]) -> String {
-    const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    let number = u128::from_be_bytes(random);
-    let letter = |place: u32| {
-        // Each character encodes six bits; the last one has only two bits left.
-        let bits = if place < 21 { number >> (122 - 6 * place) } else { number << 4 };
-        char::from(LETTERS[(bits & 0x3f) as usize])
-    };
-    (0..22).map(letter).collect()
-}
-
 /// The number of producer ids that a broker allocates at a time.
 const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
 

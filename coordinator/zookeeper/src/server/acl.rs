@@ -6,7 +6,9 @@
 
 use std::sync::Arc;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use machine::SortedSet;
+use sha1::{Digest, Sha1};
 
 use crate::error_code;
 use crate::txn::{Acl, Identity};
@@ -113,63 +115,8 @@ pub fn authenticate(scheme: &str, credentials: &[u8], host: &Arc<str>) -> Option
 /// of the whole string (`DigestAuthenticationProvider.generateDigest`).
 pub fn generate_digest(user_and_password: &[u8]) -> String {
     let user = user_and_password.split(|byte| *byte == b':').next().unwrap_or_default();
-    format!("{}:{}", String::from_utf8_lossy(user), base64(&sha1(user_and_password)))
-}
-
-fn sha1(message: &[u8]) -> [u8; 20] {
-    let mut padded = message.to_vec();
-    padded.push(0x80);
-    padded.resize((padded.len() + 8).next_multiple_of(64) - 8, 0);
-    padded.extend((message.len() as u64 * 8).to_be_bytes());
-    let mut state = [0x6745_2301_u32, 0xEFCD_AB89, 0x98BA_DCFE, 0x1032_5476, 0xC3D2_E1F0];
-    for block in padded.chunks_exact(64) {
-        let mut words = [0_u32; 80];
-        for (word, bytes) in words.iter_mut().zip(block.chunks_exact(4)) {
-            *word = bytes.iter().fold(0, |word, byte| (word << 8) | u32::from(*byte));
-        }
-        for at in 16..80 {
-            let mixed = words[at - 3] ^ words[at - 8] ^ words[at - 14] ^ words[at - 16];
-            words[at] = mixed.rotate_left(1);
-        }
-        let [mut a, mut b, mut c, mut d, mut e] = state;
-        for (at, word) in words.iter().enumerate() {
-            let (mixed, constant) = match at {
-                0..20 => ((b & c) | (!b & d), 0x5A82_7999),
-                20..40 => (b ^ c ^ d, 0x6ED9_EBA1),
-                40..60 => ((b & c) | (b & d) | (c & d), 0x8F1B_BCDC),
-                _ => (b ^ c ^ d, 0xCA62_C1D6),
-            };
-            let next = a.rotate_left(5).wrapping_add(mixed).wrapping_add(e);
-            let next = next.wrapping_add(constant).wrapping_add(*word);
-            e = d;
-            d = c;
-            c = b.rotate_left(30);
-            b = a;
-            a = next;
-        }
-        for (word, mixed) in state.iter_mut().zip([a, b, c, d, e]) {
-            *word = word.wrapping_add(mixed);
-        }
-    }
-    let mut digest = [0; 20];
-    for (bytes, word) in digest.chunks_exact_mut(4).zip(state) {
-        bytes.copy_from_slice(&word.to_be_bytes());
-    }
-    digest
-}
-
-fn base64(bytes: &[u8]) -> String {
-    const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::new();
-    for group in bytes.chunks(3) {
-        let byte = |at: usize| u32::from(group.get(at).copied().unwrap_or_default());
-        let bits = (byte(0) << 16) | (byte(1) << 8) | byte(2);
-        for at in 0..4 {
-            let letter = LETTERS[(bits >> (18 - 6 * at)) as usize & 63];
-            text.push(if at > group.len() as u32 { '=' } else { char::from(letter) });
-        }
-    }
-    text
+    let digest = BASE64_STANDARD.encode(Sha1::digest(user_and_password));
+    format!("{}:{digest}", String::from_utf8_lossy(user))
 }
 
 #[cfg(test)]
@@ -180,8 +127,6 @@ mod tests {
     fn digests_match_zookeeper() {
         // The superDigest example from the ZooKeeper documentation.
         assert_eq!(generate_digest(b"super:test"), "super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
-        assert_eq!(base64(b"abcd"), "YWJjZA==");
-        assert_eq!(sha1(&[b'a'; 56])[..4], [0xc2, 0xdb, 0x33, 0x0f], "two blocks");
     }
 
     #[test]

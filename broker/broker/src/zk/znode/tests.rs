@@ -143,7 +143,7 @@ fn a_cluster_id_has_22_characters() {
         0x8a, 0x06, 0x04, 0xd8, 0xc0, 0xd7, 0x43, 0x59, 0x85, 0x5d, 0xd3, 0xb6, 0x77, 0x21, 0xdb,
         0x2a,
     ];
-    assert_eq!(encode_cluster_id(bytes), "igYE2MDXQ1mFXdO2dyHbKg");
+    assert_eq!(Uuid(u128::from_be_bytes(bytes)).to_string(), "igYE2MDXQ1mFXdO2dyHbKg");
 }
 
 #[test]

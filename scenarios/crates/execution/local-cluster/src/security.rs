@@ -12,6 +12,7 @@ use base64::prelude::BASE64_STANDARD;
 use broker::sasl::SaslProvider;
 use bytes::Bytes;
 use clap::Args;
+use import::properties::format_entry;
 use kafka_wire::release::KafkaRelease;
 use live::TlsSession;
 use rcgen::{
@@ -155,8 +156,8 @@ impl Security {
         let mut librdkafka = java.clone();
         if let Some(Tls::Generated(_)) = self.tls {
             let ca = directory.join(CA_FILE);
-            let location = java_property(&ca.to_string_lossy());
-            java += &format!("ssl.truststore.type=PEM\nssl.truststore.location={location}\n");
+            let location = format_entry("ssl.truststore.location", &ca.to_string_lossy());
+            java += &format!("ssl.truststore.type=PEM\n{location}\n");
             librdkafka += &format!("ssl.ca.location={}\n", ca.display());
             files.push(("ca", ca));
         }
@@ -168,12 +169,13 @@ impl Security {
             } else {
                 "scram.ScramLoginModule"
             };
-            let login = java_property(&format!(
+            let login = format!(
                 "org.apache.kafka.common.security.{module} required username={} password={};",
                 jaas_value(name),
                 jaas_value(password)
-            ));
-            java += &format!("sasl.mechanism={mechanism}\nsasl.jaas.config={login}\n");
+            );
+            let jaas_config = format_entry("sasl.jaas.config", &login);
+            java += &format!("sasl.mechanism={mechanism}\n{jaas_config}\n");
             librdkafka += &format!(
                 "sasl.mechanism={mechanism}\nsasl.username={name}\nsasl.password={password}\n"
             );
@@ -243,19 +245,6 @@ fn expand_pairs(entries: &[String], separator: char) -> Result<Vec<(String, Stri
 
 fn jaas_value(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', r"\\").replace('"', r#"\""#))
-}
-
-/// Escapes a value for a `java.util.Properties` file, which is read as Latin-1.
-fn java_property(text: &str) -> String {
-    let mut escaped = String::new();
-    for unit in text.encode_utf16() {
-        match u8::try_from(unit) {
-            Ok(b'\\') => escaped.push_str(r"\\"),
-            Ok(byte) if byte.is_ascii() => escaped.push(char::from(byte)),
-            _ => escaped.push_str(&format!(r"\u{unit:04x}")),
-        }
-    }
-    escaped
 }
 
 /// Encodes DER data as PEM (RFC 7468).

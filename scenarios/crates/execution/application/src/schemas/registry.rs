@@ -4,6 +4,7 @@
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
+use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 
 use super::{Avro, Format, ProtoFile, Protobuf, References, Schema, split_frame};
@@ -183,8 +184,9 @@ impl Registry {
 
     fn route(&mut self, method: &str, target: &str, body: &Value) -> Result<Value, ApiError> {
         let (segments, query) = split_target(target);
-        let decoded: Vec<_> = segments.into_iter().map(percent_decode).collect();
-        let segments: Vec<_> = decoded.iter().map(String::as_str).collect();
+        let decoded: Vec<_> =
+            segments.into_iter().map(|text| percent_decode_str(text).decode_utf8_lossy()).collect();
+        let segments: Vec<&str> = decoded.iter().map(AsRef::as_ref).collect();
 
         Ok(match (method, &segments[..]) {
             ("GET", []) => json!({}),
@@ -310,21 +312,4 @@ fn version_of(ids: &[usize], id: usize) -> Option<usize> {
 fn split_target(target: &str) -> (Vec<&str>, &str) {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     (path.split('/').filter(|segment| !segment.is_empty()).collect(), query)
-}
-
-fn percent_decode(text: &str) -> String {
-    let mut parts = text.split('%');
-    let mut bytes = Vec::from(parts.next().unwrap_or_default());
-    for part in parts {
-        if let Some((hex, rest)) = part.split_at_checked(2)
-            && let Ok(byte) = u8::from_str_radix(hex, 16)
-        {
-            bytes.push(byte);
-            bytes.extend(rest.bytes());
-        } else {
-            bytes.push(b'%');
-            bytes.extend(part.bytes());
-        }
-    }
-    String::from_utf8_lossy(&bytes).into()
 }

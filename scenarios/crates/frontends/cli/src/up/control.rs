@@ -8,6 +8,7 @@ use std::time::Duration;
 use live::{LiveCluster, LiveHandle, NodeFaults};
 use local_cluster::client;
 use local_cluster::ready::ExpectedCluster;
+use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use zookeeper::id::SessionId;
@@ -90,7 +91,7 @@ impl ControlInterface {
 
     pub fn handle(&self, request: &AuthorizedRequest) -> Response {
         // A client may percent-encode the parentheses in `leader(orders-0)`.
-        let path = request.path.replace("%28", "(").replace("%29", ")");
+        let path = percent_decode_str(&request.path).decode_utf8_lossy();
         let words: Vec<_> = path.trim_end_matches('/').split('/').collect();
         let result = match (request.method.as_str(), &words[..]) {
             ("GET", ["status" | ""]) => self.status().map(|nodes| json!({ "nodes": nodes })),
