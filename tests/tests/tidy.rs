@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use report::diagnostic_code::DiagnosticCode;
 use tests::defects::{FailingScenario, INJECTED, declared_bugs};
 
 fn root() -> PathBuf {
@@ -263,6 +264,23 @@ fn code_queries_release_properties_instead_of_versions() {
         }
     }
     assert_none("code that branches on a release instead of a release property", found);
+}
+
+/// Only tests may name a diagnostic code by its text.
+#[test]
+fn diagnostic_codes_are_types() {
+    let literals: Vec<_> = DiagnosticCode::all().map(|code| format!("\"{code}\"")).collect();
+    let mut found = Vec::new();
+    for (_, directory, _) in CRATES.iter().filter(|(name, ..)| *name != "tests") {
+        for (module, text) in modules(&root().join(directory).join("src")) {
+            if module != ["diagnostic_code"] && module != ["finding_code"] {
+                let named = literals.iter().filter(|literal| text.contains(*literal));
+                found
+                    .extend(named.map(|code| format!("{directory}: {}: {code}", module.join("/"))));
+            }
+        }
+    }
+    assert_none("diagnostic codes as text", found);
 }
 
 /// The source of every module of a crate, by module path: `["log", "log_segment"]`.

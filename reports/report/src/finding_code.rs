@@ -4,20 +4,21 @@ use std::fmt;
 
 use serde::{Serialize, Serializer};
 
-macro_rules! finding_codes {
-    ($($variant:ident = $code:literal,)+) => {
-        /// The kind of a finding. Users see its code, which `rehearsal explain` describes.
+/// Declares an enum whose variants users see as codes. List the variants in the order of the codes.
+macro_rules! codes {
+    ($(#[$doc:meta])* enum $name:ident; $($variant:ident = $code:literal,)+) => {
+        $(#[$doc])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[non_exhaustive]
-        pub enum FindingCode {
+        pub enum $name {
             $(#[doc = $code] $variant,)+
         }
 
-        impl FindingCode {
+        impl $name {
             /// Every kind, in the order of the codes.
             pub const ALL: &[Self] = &[$(Self::$variant,)+];
 
-            /// The code, such as `Z01`.
+            /// The code that users see.
             pub fn as_str(self) -> &'static str {
                 match self {
                     $(Self::$variant => $code,)+
@@ -26,8 +27,12 @@ macro_rules! finding_codes {
         }
     };
 }
+pub(crate) use codes;
 
-finding_codes! {
+codes! {
+    /// The kind of a finding. Users see its code, such as `Z01`, which `rehearsal explain`
+    /// describes.
+    enum FindingCode;
     UnusableFile = "F01",
     UnknownFileType = "F02",
     NoCluster = "F03",

@@ -17,6 +17,7 @@ pub mod application;
 pub mod change;
 #[warn(missing_docs)]
 pub mod diagnosis;
+pub mod diagnostic_code;
 #[warn(missing_docs)]
 pub mod failure_id;
 pub mod finding_code;

@@ -10,6 +10,7 @@ pub mod puzzle;
 use cluster::diagnostic::Diagnostic;
 use import::Source;
 use machine::{Duration, Instant};
+use report::diagnostic_code::ScenarioCode::InvalidToml;
 use report::recording::Recording;
 use report::run::Run;
 use report::run_data;
@@ -43,7 +44,12 @@ impl LessonSource {
         let Source { name: path, text } = &self.lesson;
         let file: T = toml::from_str(text).map_err(|error| {
             let span = error.span().unwrap_or_default();
-            vec![Diagnostic::error("E0001", (path, text.as_str().into()), span, error.message())]
+            vec![Diagnostic::error(
+                InvalidToml,
+                (path, text.as_str().into()),
+                span,
+                error.message(),
+            )]
         })?;
         Ok(file)
     }

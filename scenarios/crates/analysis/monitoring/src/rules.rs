@@ -8,12 +8,13 @@ use cluster::diagnostic::Diagnostic;
 use import::Source;
 use import::yaml::{self, YamlNode};
 use machine::Duration;
+use report::finding_code::FindingCode;
 use scenario::ScenarioError;
 
 use crate::selectors::{self, Selection};
 
 /// The diagnostic code for a file that cannot be used.
-const CODE: &str = "F01";
+const CODE: FindingCode = FindingCode::UnusableFile;
 
 /// An alerting or recording rule.
 #[derive(Debug)]

@@ -178,7 +178,7 @@ fn lint(scenarios: &[&String], target: &TargetArgs, is_json: bool) -> Exit {
                 "the cluster configuration was not checked; to check it, omit the scenarios\n",
             );
         }
-        let codes: SortedSet<_> = found.iter().map(|diagnostic| diagnostic.code).collect();
+        let codes: SortedSet<_> = found.iter().map(|diagnostic| diagnostic.code.as_str()).collect();
         if !codes.is_empty() {
             let codes = codes.into_iter().collect::<Vec<_>>().join(" ");
             terminal::print_to_stderr(&format!("for details, run: rehearsal explain {codes}\n"));

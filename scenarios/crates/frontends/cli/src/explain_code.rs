@@ -37,7 +37,7 @@ impl Explainable {
 
     fn name(self) -> &'static str {
         match self {
-            Self::Code(rule) => rule.code,
+            Self::Code(rule) => rule.code.as_str(),
             Self::Invariant(invariant) => invariant.name,
             Self::Known(issue) => issue.name(),
         }

@@ -71,6 +71,7 @@ pub use apache::EngineOptions as ApacheOptions;
 pub use cluster::Version;
 pub use cluster::diagnostic::{Diagnostic, Severity};
 pub use rehearsal_macros::tests;
+pub use report::diagnostic_code::DiagnosticCode;
 #[doc(inline)]
 pub use report::run::{Run, Verdict};
 #[doc(inline)]

@@ -8,6 +8,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use annotate_snippets::{AnnotationKind, Level, Origin, Renderer, Snippet};
+use report::diagnostic_code::DiagnosticCode;
+use report::finding_code::FindingCode;
 use report::origin::Location;
 use report::style::{Style, escape_control_chars};
 use serde_json::json;
@@ -23,7 +25,7 @@ pub type CallSite = &'static std::panic::Location<'static>;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
     /// The rule (`Y01`), explained in [`codes`].
-    pub code: &'static str,
+    pub code: DiagnosticCode,
     /// Error, warning or information.
     pub severity: Severity,
     /// What is wrong, in one sentence.
@@ -47,13 +49,13 @@ pub struct Diagnostic {
 impl Diagnostic {
     /// Creates an error with no label or help text.
     pub fn error(
-        code: &'static str,
+        code: impl Into<DiagnosticCode>,
         (file, source): (&str, Arc<str>),
         span: Range<usize>,
         message: impl Into<String>,
     ) -> Self {
         Self {
-            code,
+            code: code.into(),
             severity: Severity::Error,
             message: message.into(),
             file: file.to_owned(),
@@ -72,7 +74,8 @@ impl Diagnostic {
         message: impl Into<String>,
         help: Option<String>,
     ) -> Self {
-        Self { help, ..Self::error("F01", (file.unwrap_or_default(), "".into()), 0..0, message) }
+        let file = (file.unwrap_or_default(), "".into());
+        Self { help, ..Self::error(FindingCode::UnusableFile, file, 0..0, message) }
     }
 
     /// Whether this diagnostic prevents the file from being used.
@@ -95,7 +98,7 @@ impl Diagnostic {
     /// (`line`, `column`), `label`, `also` (other places with the same keys) and `help`.
     pub fn to_json(&self) -> serde_json::Value {
         let mut object = self.span_to_json(&self.span, &self.label);
-        object["code"] = self.code.into();
+        object["code"] = self.code.as_str().into();
         object["severity"] = self.severity.as_str().into();
         object["message"] = (&*self.message).into();
         object["file"] = (&*self.file).into();
@@ -120,7 +123,8 @@ impl Diagnostic {
             Severity::Information => Level::INFO,
         };
         let heading = format!("{}[{}]: ", self.severity.as_str(), self.code);
-        let title = level.primary_title(wrapped(&self.message, heading.len())).id(self.code);
+        let title =
+            level.primary_title(wrapped(&self.message, heading.len())).id(self.code.as_str());
 
         let labelled = |kind: AnnotationKind, span: &Range<usize>, label: &str| {
             kind.span(self.clamp(span)).label(escape_control_chars(label))

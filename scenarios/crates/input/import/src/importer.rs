@@ -238,8 +238,7 @@ impl<'a> Importer<'a> {
         let start = span.start - file.base;
         let end = (span.end - file.base).min(file.text.len()).max(start);
         let message = mask_text(&message.into());
-        let error =
-            Diagnostic::error(code.as_str(), (&file.name, file.text.clone()), start..end, message);
+        let error = Diagnostic::error(code, (&file.name, file.text.clone()), start..end, message);
         let label = label.to_owned();
         let help = Some(mask_text(&help.into()));
         self.errors.push(Diagnostic { label, help, ..error });

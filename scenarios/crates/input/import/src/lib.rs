@@ -61,6 +61,7 @@ use cluster::diagnostic::Diagnostic;
 use cluster::secrets::mask_environment_value;
 use cluster::{Cluster, Fact, HostName, PlatformKind, Unknown, did_you_mean, shell};
 use machine::SortedSet;
+use report::diagnostic_code::ScenarioCode;
 use report::finding_code::FindingCode;
 use report::inspect::Severity::{Information, Warning};
 use report::origin::Location;
@@ -298,7 +299,7 @@ fn too_long() -> String {
 
 /// An error about a whole file.
 fn file_error(code: FindingCode, name: &str, message: impl Into<String>) -> Diagnostic {
-    Diagnostic::error(code.as_str(), (name, "".into()), 0..0, message)
+    Diagnostic::error(code, (name, "".into()), 0..0, message)
 }
 
 /// Imports the cluster and records the options in it, including the environment variables that were
@@ -357,7 +358,7 @@ fn import_chosen_cluster(
     }
 
     let error = Diagnostic::error(
-        "E0301",
+        ScenarioCode::UnknownNode,
         (&sources[0].name, "".into()),
         0..0,
         format!("unknown node `{only}`"),

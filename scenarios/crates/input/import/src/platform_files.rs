@@ -7,6 +7,7 @@ use cluster::{
     Broker, Cluster, Fact, MIN_IN_SYNC, Platform, PlatformKind, Unknown, Version,
     is_node_specific_key,
 };
+use report::diagnostic_code::DiagnosticCode;
 use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 use report::origin::Location;
@@ -20,7 +21,7 @@ use super::importer::{Importer, join_names, sanitize_name};
 /// A snapshot is the remedy for nodes whose files cannot be read (F07), so those files only leave
 /// the platform unknown. Returns whether that is the case.
 pub(super) fn set_aside_if_unreadable(importer: &mut Importer<'_>) -> bool {
-    let code = FindingCode::UnsimulatedBroker.as_str();
+    let code = DiagnosticCode::Cluster(FindingCode::UnsimulatedBroker);
     let Some(first) = importer.errors.first().cloned() else { return false };
     if importer.errors.iter().any(|error| error.code != code) {
         return false;

@@ -2,6 +2,7 @@
 
 use cluster::diagnostic::Diagnostic;
 use cluster::shell;
+use report::diagnostic_code::ScenarioCode::RunsCommands;
 use report::style::escape_control_chars;
 
 use crate::application::Application;
@@ -49,7 +50,7 @@ impl Scenario {
         let span = self.application.as_ref().map_or(&self.name.span, |table| &table.span);
         let cx = FileContext::of(&self.source);
         let message = format!("this scenario runs commands: {commands}");
-        cx.warn("W0613", span, message)
+        cx.warn(RunsCommands, span, message)
             .help("they run only under `rehearsal test` or with `--allow-commands`");
         cx.take_sorted().pop()
     }

@@ -1,12 +1,14 @@
 //! The explanations of all diagnostic codes, for `rehearsal explain`.
 //!
 //! `E` and `W` codes are errors and warnings about scenario files. `Y` (YAML), `N` (network), `Z`
-//! (ZooKeeper), `K` (Kafka), `V` (versions) and `F` (files) are findings about cluster files. A
-//! code never changes its meaning. The explanations are in `codes/*.md`, one section per rule, each
-//! with a wrong and a right example. Tests run every scenario example.
+//! (ZooKeeper), `K` (Kafka), `V` (versions) and `F` (files) are findings about cluster files. The
+//! explanations are in `codes/*.md`, one section per [`DiagnosticCode`], each with a wrong and a
+//! right example. Tests run every scenario example.
 
 #[cfg(test)]
 mod tests;
+
+use report::diagnostic_code::DiagnosticCode;
 
 use crate::nearest::nearest_names;
 
@@ -26,7 +28,7 @@ const PAGES: [&str; 10] = [
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rule {
     /// The code, such as `E0107` or `Z01`.
-    pub code: &'static str,
+    pub code: DiagnosticCode,
     /// `error`, `warning`, `information`, or several of them.
     pub severity: &'static str,
     /// A short description of the problem.
@@ -44,24 +46,10 @@ pub fn all_rules() -> impl Iterator<Item = Rule> {
     PAGES.into_iter().flat_map(sections).filter_map(parse_rule)
 }
 
-/// Finds a rule by its code, in upper or lower case.
-pub fn find_rule(code: &str) -> Option<Rule> {
-    all_rules().find(|rule| rule.code.eq_ignore_ascii_case(code.trim()))
-}
-
 /// Suggestions for an unknown code.
 pub fn similar_codes(code: &str) -> Vec<&'static str> {
     let code = code.trim().to_uppercase();
-    nearest_names(&code, all_rules().map(|rule| rule.code))
-}
-
-impl Rule {
-    /// Formats the rule as text: title, explanation and examples.
-    pub fn explanation_text(&self) -> String {
-        let Self { code, severity, title, explanation, wrong, right } = self;
-        let heading = format!("{code} ({severity}): {title}");
-        format!("{heading}\n\n{explanation}\n\nWrong:\n\n{wrong}\n\nRight:\n\n{right}\n")
-    }
+    nearest_names(&code, all_rules().map(|rule| rule.code.as_str()))
 }
 
 fn sections(page: &'static str) -> impl Iterator<Item = &'static str> {
@@ -73,6 +61,7 @@ fn sections(page: &'static str) -> impl Iterator<Item = &'static str> {
 fn parse_rule(section: &'static str) -> Option<Rule> {
     let (head, body) = section.split_once('\n')?;
     let (code, head) = head.split_once(' ')?;
+    let code = DiagnosticCode::all().find(|known| known.as_str() == code)?;
     let (severity, title) = head.split_once(": ")?;
     let (explanation, examples) = body.split_once("\nWrong:\n")?;
     let (wrong, right) = examples.split_once("\nRight:\n")?;

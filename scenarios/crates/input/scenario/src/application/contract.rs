@@ -5,6 +5,7 @@
 
 use std::fmt;
 
+use report::diagnostic_code::ScenarioCode::{InvalidValue, OutOfRange};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -159,12 +160,15 @@ pub(crate) fn check(contract: &Contract, samples: usize, fields: &TableReader<'_
     let span = fields.key_span("contract");
     if let Some(number) = contract.filtered_samples.iter().find(|n| !(1..=samples).contains(n)) {
         let message = format!("`filtered-samples` names sample {number}, which does not exist");
-        fields.cx.error("E0106", &span, message).help(format!("use a number from 1 to {samples}"));
+        fields
+            .cx
+            .error(InvalidValue, &span, message)
+            .help(format!("use a number from 1 to {samples}"));
     }
     for (index, OutputContract { name, .. }) in contract.outputs.iter().enumerate() {
         if contract.outputs[..index].iter().any(|earlier| earlier.name == *name) {
             let message = format!("the contract declares the output `{name}` twice");
-            fields.cx.error("E0105", &span, message).help("merge the two entries");
+            fields.cx.error(OutOfRange, &span, message).help("merge the two entries");
         }
     }
 }

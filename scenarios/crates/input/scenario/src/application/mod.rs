@@ -12,6 +12,7 @@ use std::str::FromStr;
 
 use cluster::RestartPolicy;
 use machine::Duration;
+use report::diagnostic_code::ScenarioCode::{InvalidValue, OutOfRange, UnknownKey};
 use serde::{Deserialize, Serialize};
 
 use crate::application::contract::Contract;
@@ -532,7 +533,7 @@ pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
         Vec::from_iter(application.input.topics().into_iter().chain(application.result_topics()));
     if (1..topics.len()).any(|index| topics[..index].contains(&topics[index])) {
         fields.cx.error(
-            "E0105",
+            OutOfRange,
             &fields.span,
             "`input`, `output` and `dead-letters` must be different topics",
         );
@@ -562,7 +563,7 @@ pub(crate) fn check(application: &Application, fields: &TableReader<'_>) {
         if is_set && !is_present {
             fields
                 .cx
-                .error("E0101", &fields.key_span(key), format!("`{key}` requires `{required}`"))
+                .error(UnknownKey, &fields.key_span(key), format!("`{key}` requires `{required}`"))
                 .help(format!("add `{required}`, or remove `{key}`"));
         }
     }
@@ -651,7 +652,7 @@ fn check_syntax(application: &Application, fields: &TableReader<'_>) {
 /// The message omits the value, which may contain a password.
 fn report_syntax(key: &str, InvalidSyntax(help): InvalidSyntax, fields: &TableReader<'_>) {
     let message = format!("invalid value for `{key}`");
-    fields.cx.error("E0106", &fields.value_span(key), message).help(help);
+    fields.cx.error(InvalidValue, &fields.value_span(key), message).help(help);
 }
 
 fn read_call_fault(fields: &mut TableReader<'_>) -> Option<CallFault> {
@@ -746,7 +747,7 @@ fn read_id_location(
     let location = text.parse::<IdLocation>();
     if let Err(error) = &location {
         let message = format!("invalid value `{}` for `{key}`", text.value);
-        fields.cx.error("E0106", &text.span, message).help(error.to_string());
+        fields.cx.error(InvalidValue, &text.span, message).help(error.to_string());
     }
     location.ok()
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
+use report::diagnostic_code::ScenarioCode::InvalidOperation;
 
 use super::support::Errors;
 use crate::Scenario;
@@ -178,7 +179,7 @@ impl ClientOperation {
 impl From<&str> for ClientOperation {
     fn from(text: &str) -> Self {
         let cx = FileContext::new("operation", text);
-        let parsed = parse_text(&whole(text), &cx, "E0203", parse_client_work);
+        let parsed = parse_text(&whole(text), &cx, InvalidOperation, parse_client_work);
         Self(cx.finish(parsed).map_err(quote_argument))
     }
 }

@@ -2,6 +2,7 @@
 
 use kafka_client::{GroupProtocol, TransactionConfig};
 use machine::Duration;
+use report::diagnostic_code::ScenarioCode::NoWorkload;
 
 use super::Nodes;
 use super::support::{Errors, collect_errors, setters, take};
@@ -56,7 +57,7 @@ impl Client {
             let message = format!("client `{}` has no workload", self.id);
             collect_errors(errors, |cx| {
                 _ = cx
-                    .error("E0406", &NOWHERE, message)
+                    .error(NoWorkload, &NOWHERE, message)
                     .help("set one with `does`, as in `.does(produce(\"orders\"))`")
             });
             return None;

@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 
 use kafka_wire::release::KafkaRelease;
 use machine::SortedMap;
+use report::diagnostic_code::ScenarioCode::UnsupportedVersion;
 use zookeeper::release::ZooKeeperRelease;
 
 use super::Setting;
@@ -149,7 +150,9 @@ impl Cluster {
     ) -> Option<R> {
         let releases: Vec<_> = releases.collect();
         let name = name.to_owned().into();
-        collect_errors(&mut self.errors, |cx| look_up(&name, key, "E0107", &releases, cx))
+        collect_errors(&mut self.errors, |cx| {
+            look_up(&name, key, UnsupportedVersion, &releases, cx)
+        })
     }
 
     /// Adds a zone, given the names or patterns of its nodes.

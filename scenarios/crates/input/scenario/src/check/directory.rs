@@ -2,6 +2,7 @@
 
 use cluster::Cluster;
 use machine::SortedSet;
+use report::diagnostic_code::ScenarioCode::{InvalidValue, UnknownKey};
 
 use crate::check::names::ScenarioNames;
 use crate::model::Scenario;
@@ -15,7 +16,7 @@ pub(crate) fn check(scenario: &Scenario, cluster: &Cluster, cx: &FileContext) {
         let mut mentions = scenario.source.mentions.get(directory).into_iter().flatten();
         let span = mentions.find(|span| span.start >= step.span.start).unwrap_or(&step.span);
         if !verbs::accepts_directory(&step.action.kind) {
-            cx.error("E0101", span, "this step cannot be limited to a log directory")
+            cx.error(UnknownKey, span, "this step cannot be limited to a log directory")
                 .help("remove `directory`");
             continue;
         }
@@ -38,7 +39,7 @@ pub(crate) fn check(scenario: &Scenario, cluster: &Cluster, cx: &FileContext) {
         } else {
             format!("use `{}`, or set `log.dirs` in `kafka-config`", known.join("` or `"))
         };
-        cx.error("E0106", span, message).help(help);
+        cx.error(InvalidValue, span, message).help(help);
     }
 }
 

@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 
 use kafka_client::GroupProtocol;
+use report::diagnostic_code::ScenarioCode::ConflictingValues;
 
 use crate::clients::client::{ClientEntry, ClientWorkload, ConsumerWorkload};
 use crate::expression::selector::Selector;
@@ -72,13 +73,13 @@ fn check_members_agree(scenario: &Scenario, cx: &FileContext) {
         let Some(first) = first else { continue };
         if first.work.topic() != client.work.topic() {
             let message = "a group whose members consume different topics is not simulated";
-            let report = cx.error("E0408", &client.id.span, message);
+            let report = cx.error(ConflictingValues, &client.id.span, message);
             report.also(&first.id.span, "in the same group").help("give each topic its own group");
         }
         if protocol_of(first) != protocol_of(client) {
             let message =
                 "a group whose members use different protocols or assignors is not simulated";
-            cx.error("E0408", &client.id.span, message)
+            cx.error(ConflictingValues, &client.id.span, message)
                 .also(&first.id.span, "in the same group")
                 .help("give all members the same `protocol` and `assignor`");
         }
@@ -94,7 +95,8 @@ fn check_additions_fire_once(scenario: &Scenario, cx: &FileContext) {
             StepTime::Every { .. } => false,
         };
         if matches!(step.action.kind, ActionKind::AddMembers { .. }) && !fires_once {
-            let report = cx.error("E0408", step.when.span(), "`add-members` cannot be repeated");
+            let report =
+                cx.error(ConflictingValues, step.when.span(), "`add-members` cannot be repeated");
             report.help("write a separate step for each addition");
         }
     }
@@ -109,8 +111,9 @@ fn check_instance_ids(clients: &[ClientEntry], cx: &FileContext) {
             })
         {
             let message = format!("several members have the group.instance.id `{id}`");
-            let report =
-                cx.error("E0408", &client.id.span, message).label("they would fence each other");
+            let report = cx
+                .error(ConflictingValues, &client.id.span, message)
+                .label("they would fence each other");
             report.help(
                 "use `static = true` instead of `instance-id` to give each member a unique id",
             );

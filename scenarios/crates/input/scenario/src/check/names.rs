@@ -10,6 +10,12 @@ use kafka_wire::id::TopicPartition;
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::topic_names;
 use machine::{SortedMap, SortedSet};
+use report::diagnostic_code::ScenarioCode::{
+    ConflictingValues, DuplicateName, InvalidClient, InvalidConfigValue, InvalidName, NoBrokers,
+    NoSession, NoVictims, NodeOnTwoHosts, NotABroker, OutOfRange, TooFewNodes, TooManyReplicas,
+    UnavailableFeature, UnknownBroker, UnknownClient, UnknownHost, UnknownNode, UnknownPartition,
+    UnknownState, UnknownStep, UnknownTopic, WrongWorkload,
+};
 
 use crate::Scenario;
 use crate::check::references::{self, NameReference, Owner, ReferenceKind};
@@ -395,7 +401,7 @@ pub(crate) fn check_id(kind: IdKind, id: &str, span: &Span, cx: &FileContext) {
     let is_well_formed = has_valid_start
         && id.chars().all(|letter| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_'));
     if !is_well_formed || RESERVED.contains(&id) {
-        let report = cx.error("E0305", span, format!("invalid {} name `{id}`", kind.noun()));
+        let report = cx.error(InvalidName, span, format!("invalid {} name `{id}`", kind.noun()));
         let first = if is_step { "a letter" } else { "a letter or a digit" };
         report.help(if is_well_formed {
             format!("`{id}` is a reserved word; choose another name")
@@ -425,7 +431,7 @@ pub fn check(
                 let message = format!(
                     "a client cannot write to `{topic}`, which is one of the application's topics"
                 );
-                cx.error("E0314", &client.id.span, message).help(
+                cx.error(WrongWorkload, &client.id.span, message).help(
                     "use another topic; the simulator itself produces the application's `input`",
                 );
             }
@@ -459,8 +465,12 @@ pub fn check(
                 id if names.is_broker(id) => "broker",
                 _ => continue,
             };
-            cx.error("E0309", &id.span, format!("`{}` is already the name of a {what}", id.value))
-                .help("choose another name");
+            cx.error(
+                DuplicateName,
+                &id.span,
+                format!("`{}` is already the name of a {what}", id.value),
+            )
+            .help("choose another name");
         }
     }
 
@@ -529,8 +539,9 @@ fn check_protocols(scenario: &Scenario, cluster: &Cluster, cx: &FileContext) {
         };
         if let Some(broker) = cluster.brokers.iter().find(|broker| !is_supported(broker.release)) {
             let message = format!("Kafka {} does not support {what}", broker.release.name());
-            let report =
-                cx.error("E0408", &client.id.span, message).label("required by this client");
+            let report = cx
+                .error(ConflictingValues, &client.id.span, message)
+                .label("required by this client");
             report.help(format!("set `kafka-version` to {since} or later"));
             return;
         }
@@ -548,7 +559,7 @@ fn check_client_defaults(scenario: &Scenario, cluster: &Cluster, cx: &FileContex
             && produce.properties.number::<u32>(&crate::clients::client::IN_FLIGHT) > Some(5)
         {
             cx.error(
-                "E0114",
+                InvalidClient,
                 &client.id.span,
                 "an idempotent producer allows at most 5 requests in flight",
             )
@@ -564,12 +575,12 @@ fn check_client_defaults(scenario: &Scenario, cluster: &Cluster, cx: &FileContex
             let message = format!(
                 "`session-timeout` must be greater than the heartbeat interval ({between})"
             );
-            cx.error("E0105", &client.id.span, message).label("the consumer would not start").help(
-                format!(
+            cx.error(OutOfRange, &client.id.span, message)
+                .label("the consumer would not start")
+                .help(format!(
                     "lower `heartbeat-interval`, or raise `session-timeout` (default: {})",
                     defaults.session_timeout
-                ),
-            );
+                ));
         }
     }
 }
@@ -580,13 +591,13 @@ fn check_zones(scenario: &Scenario, cluster: &Cluster, cx: &FileContext) {
         let nodes = nodes_matching(cluster, std::iter::once(pattern.as_str()));
         if nodes.is_empty() {
             let report = cx.error(
-                "E0301",
+                UnknownNode,
                 &pattern.span,
                 format!("no node `{}` in this cluster", pattern.value),
             );
             report.suggest(pattern, cluster.nodes().map(|(name, _)| name));
         } else if let Some(node) = nodes.iter().find(|node| placed.contains(*node)) {
-            cx.error("E0309", &pattern.span, format!("`{node}` is already in a zone"))
+            cx.error(DuplicateName, &pattern.span, format!("`{node}` is already in a zone"))
                 .help("list each node in only one zone");
         }
         placed.extend(nodes);
@@ -599,7 +610,7 @@ fn check_ids(kind: IdKind, ids: &[&Located<String>], cx: &FileContext) {
         check_id(kind, value, span, cx);
         if let Some(first) = seen.get(value.as_str()) {
             let report =
-                cx.error("E0309", span, format!("duplicate {} name `{value}`", kind.noun()));
+                cx.error(DuplicateName, span, format!("duplicate {} name `{value}`", kind.noun()));
             report
                 .label("defined again here")
                 .also(first, "first defined here")
@@ -633,12 +644,12 @@ impl NameChecker<'_> {
                 let all = names.all();
                 let states = NodeState::ALL.iter().map(|(state, _)| *state);
                 let words = states.chain(all.iter().map(String::as_str));
-                self.cx.error("E0206", span, message).suggest(name, words);
+                self.cx.error(UnknownState, span, message).suggest(name, words);
             }
             ReferenceKind::Broker => self.check_broker(name, span),
             ReferenceKind::BrokerId(id) if !names.brokers_by_id.contains_key(&id) => {
                 let ids: Vec<_> = names.brokers_by_id.keys().collect();
-                let report = self.cx.error("E0301", span, format!("no broker has the id {id}"));
+                let report = self.cx.error(UnknownNode, span, format!("no broker has the id {id}"));
                 report.help(format!("the configured broker ids are {ids:?}"));
             }
             ReferenceKind::Sender if names.senders_of(name, DefaultSenders::Clients).is_empty() => {
@@ -646,7 +657,7 @@ impl NameChecker<'_> {
                     format!("`{name}` is not a Kafka client, a Kafka server or the application");
                 let senders = names.senders("*");
                 self.cx
-                    .error("E0301", span, message)
+                    .error(UnknownNode, span, message)
                     .suggest(name, senders.iter().map(String::as_str));
             }
             ReferenceKind::Topic => self.check_topic(name, span),
@@ -658,7 +669,7 @@ impl NameChecker<'_> {
                 }
             }
             ReferenceKind::Host if is_zone(name) && names.hosts(name).is_empty() => {
-                let report = self.cx.error("E0304", span, format!("`{name}` matches no zone"));
+                let report = self.cx.error(UnknownHost, span, format!("`{name}` matches no zone"));
                 let report = report.label("unknown zone");
                 if names.zones.is_empty() {
                     report.help(
@@ -670,7 +681,7 @@ impl NameChecker<'_> {
             }
             ReferenceKind::Host if names.hosts(name).is_empty() => {
                 let message = format!("no host `{name}` in this scenario");
-                let report = self.cx.error("E0304", span, message).label("unknown host");
+                let report = self.cx.error(UnknownHost, span, message).label("unknown host");
                 report.suggest(name, names.hosts.keys().map(String::as_str));
             }
             ReferenceKind::AnyOf(wanted) => {
@@ -681,11 +692,11 @@ impl NameChecker<'_> {
             }
             ReferenceKind::MigrationWord if !cluster.is_migrating() => {
                 let message = format!("`{name}` is only valid in a migration");
-                self.cx.error("E0319", span, message).help(MIGRATE_TO);
+                self.cx.error(UnavailableFeature, span, message).help(MIGRATE_TO);
             }
             ReferenceKind::QuorumSynonym if cluster.is_migrating() => {
                 let report = self.cx.error(
-                    "E0319",
+                    UnavailableFeature,
                     span,
                     format!("`{name}` is not valid in a migration, which has two quorums"),
                 );
@@ -699,7 +710,7 @@ impl NameChecker<'_> {
                 let is_moved = self.scenario.cluster_section.is_moved_to(cluster);
                 if !is_moved || reference.owner.step().is_some() {
                     let report = self.cx.error(
-                        "E0319",
+                        UnavailableFeature,
                         span,
                         format!("`{name}` is only valid in KRaft mode"),
                     );
@@ -740,7 +751,8 @@ impl NameChecker<'_> {
         let span = &reference.span;
         let steps = &self.scenario.steps;
         let Some(step) = steps.iter().find(|step| *step.id == name) else {
-            let report = self.cx.error("E0302", span, format!("no step `{name}` in this scenario"));
+            let report =
+                self.cx.error(UnknownStep, span, format!("no step `{name}` in this scenario"));
             report.label("unknown step").suggest(name, steps.iter().map(|step| step.id.as_str()));
             return;
         };
@@ -748,7 +760,8 @@ impl NameChecker<'_> {
         if reference.kind == ReferenceKind::StepWithPoint
             && !matches!(step.when, StepTime::CoveragePoint { .. } | StepTime::Request { .. })
         {
-            let report = self.cx.error("E0313", span, format!("step `{name}` has no trigger node"));
+            let report =
+                self.cx.error(NoVictims, span, format!("step `{name}` has no trigger node"));
             report
                 .also(&step.span, "defined here")
                 .help("`trigger-node` needs a step with `on`, `request` or `response`");
@@ -761,7 +774,7 @@ impl NameChecker<'_> {
             ReferenceKind::StepWithPeers if step.action.peers.is_none() => "peers",
             _ => return,
         };
-        let report = self.cx.error("E0313", span, format!("step `{name}` has no {what}"));
+        let report = self.cx.error(NoVictims, span, format!("step `{name}` has no {what}"));
         report
             .also(&step.span, if has_no_nodes { "selects no nodes" } else { "has no `to`" })
             .help("refer to another step, or name the nodes directly");
@@ -772,7 +785,7 @@ impl NameChecker<'_> {
             self.scenario.clients.iter().filter_map(|client| client.work.group()).collect();
         if !groups.contains(&name.as_str()) {
             let report = self.cx.error(
-                "E0303",
+                UnknownClient,
                 span,
                 format!("no consumer group `{name}` in this scenario"),
             );
@@ -796,7 +809,7 @@ impl NameChecker<'_> {
 
         let Some(first) = selected.first() else {
             let report =
-                self.cx.error("E0303", span, format!("no client `{name}` in this scenario"));
+                self.cx.error(UnknownClient, span, format!("no client `{name}` in this scenario"));
             let ids = clients.iter().map(|client| client.id.as_str());
             let topics: SortedSet<_> =
                 clients.iter().filter_map(|client| client.work.topic()).collect();
@@ -808,7 +821,7 @@ impl NameChecker<'_> {
             && let Some(java) = selected.iter().find(|client| client.work.java().is_some())
         {
             let message = format!("the operations of `java` client `{}` are not counted", java.id);
-            self.cx.error("E0314", span, message).help("use its `expect-output` instead");
+            self.cx.error(WrongWorkload, span, message).help("use its `expect-output` instead");
         }
 
         let mut workloads = selected.iter().map(|client| &client.work);
@@ -818,17 +831,17 @@ impl NameChecker<'_> {
             ReferenceKind::ClientWithWorkload(work)
                 if !workloads.any(|workload| workload.keyword() == work) =>
             {
-                ("E0314", format!("client `{}` does not have a `{work}` workload", id.value))
+                (WrongWorkload, format!("client `{}` does not have a `{work}` workload", id.value))
             }
             ReferenceKind::ClientWithSetting(key)
                 if !workloads.any(|workload| workload.has_setting(key)) =>
             {
-                ("E0314", format!("client `{}` does not set `{key}`", id.value))
+                (WrongWorkload, format!("client `{}` does not set `{key}`", id.value))
             }
             ReferenceKind::ClientWithSession
                 if !workloads.any(|workload| workload.is_zookeeper()) =>
             {
-                ("E0315", format!("client `{}` has no ZooKeeper session", id.value))
+                (NoSession, format!("client `{}` has no ZooKeeper session", id.value))
             }
             _ => return,
         };
@@ -846,7 +859,7 @@ impl NameChecker<'_> {
             } else {
                 format!("no node `{name}` in this scenario")
             };
-            let report = self.cx.error("E0301", span, message).label("unknown node");
+            let report = self.cx.error(UnknownNode, span, message).label("unknown node");
             if matches!(name, "zookeepers" | "zookeeper" | "servers") {
                 report.help("use `zk.servers` to select all ZooKeeper servers");
             } else {
@@ -865,7 +878,7 @@ impl NameChecker<'_> {
         };
         if !found.is_empty() && wanted > count as u64 {
             let message = format!("cannot choose {wanted} of `{name}`, which matches only {count}");
-            let report = self.cx.error("E0306", &reference.span, message).label("too few");
+            let report = self.cx.error(TooFewNodes, &reference.span, message).label("too few");
             report.help(format!("choose at most {count}; `{name}` matches {}", found.join(", ")));
         }
     }
@@ -884,7 +897,7 @@ impl NameChecker<'_> {
         } else {
             format!("no broker `{name}` in this scenario")
         };
-        let report = self.cx.error("E0312", span, message).label("not a broker");
+        let report = self.cx.error(NotABroker, span, message).label("not a broker");
         report.suggest(name, self.names.brokers.iter().map(String::as_str));
     }
 
@@ -893,7 +906,7 @@ impl NameChecker<'_> {
         let topics = &self.names.topics;
         if !topics.contains_key(topic) && !self.reports_no_brokers(span) {
             let message = format!("no topic `{topic}` in this scenario");
-            let report = self.cx.error("E0307", span, message).label("unknown topic");
+            let report = self.cx.error(UnknownTopic, span, message).label("unknown topic");
             report.suggest(topic, topics.keys().map(String::as_str));
         }
     }
@@ -905,7 +918,8 @@ impl NameChecker<'_> {
             None => self.check_topic(&topic, span),
             Some(Some(partitions)) if *partitions <= partition => {
                 let message = format!("topic `{topic}` has no partition {partition}");
-                let report = self.cx.error("E0310", span, message).label("unknown partition");
+                let report =
+                    self.cx.error(UnknownPartition, span, message).label("unknown partition");
                 report.help(match partitions {
                     1 => format!("the only partition is `{topic}-0`"),
                     _ => format!("the partitions are `{topic}-0` to `{topic}-{}`", partitions - 1),
@@ -918,7 +932,7 @@ impl NameChecker<'_> {
     /// Reports an error if there are no brokers. Returns whether it did.
     fn reports_no_brokers(&self, span: &Span) -> bool {
         if self.names.brokers.is_empty() {
-            let report = self.cx.error("E0311", span, "there are no brokers in this cluster");
+            let report = self.cx.error(NoBrokers, span, "there are no brokers in this cluster");
             report.help("add `brokers = 3` to [cluster]");
         }
         self.names.brokers.is_empty()
@@ -933,20 +947,22 @@ impl NameChecker<'_> {
                 "client `{}` uses ZooKeeper, which a KRaft cluster does not have",
                 client.id
             );
-            let report = self.cx.error("E0319", &client.id.span, message);
+            let report = self.cx.error(UnavailableFeature, &client.id.span, message);
             report.help("use a `produce` or `consume` workload, or a cluster in ZooKeeper mode");
         }
 
         if let Some(connect) = section.kafka_config.get("zookeeper.connect") {
             let message = "the scenario sets `zookeeper.connect`, which KRaft does not use";
-            self.cx.error("E0319", &connect.span, message).help("remove `zookeeper.connect`");
+            self.cx
+                .error(UnavailableFeature, &connect.span, message)
+                .help("remove `zookeeper.connect`");
         }
         if let ServerSource::Inline { lists, .. } = section.source
             && lists != ServerLists::Correct
         {
             let message = "the scenario sets `server-entries`, which only applies to ZooKeeper";
             self.cx
-                .error("E0319", &self.scenario.name.span, message)
+                .error(UnavailableFeature, &self.scenario.name.span, message)
                 .help("remove `server-entries`, or run the scenario in ZooKeeper mode");
         }
 
@@ -956,7 +972,7 @@ impl NameChecker<'_> {
                 && (nodes.len() > 1 || nodes.iter().any(|node| !self.names.is_broker(node)))
             {
                 self.cx.error(
-                    "E0319",
+                    UnavailableFeature,
                     &step.span,
                     "`nodes` must select exactly one broker in this step",
                 );
@@ -973,7 +989,7 @@ impl NameChecker<'_> {
             };
             if is_wrong {
                 let report = self.cx.error(
-                    "E0319",
+                    UnavailableFeature,
                     &step.span,
                     "`nodes` must select exactly one controller in this step",
                 );
@@ -991,7 +1007,7 @@ impl NameChecker<'_> {
                 && cluster.brokers.iter().any(|broker| !broker.release.broker.has_topic_ids)
             {
                 let message = "an upgrade from a release before 2.8 is not simulated";
-                self.cx.error("E0319", &step.span, message).help(
+                self.cx.error(UnavailableFeature, &step.span, message).help(
                     "remove `kafka-version` from this step, or start the cluster on Kafka 2.8 or \
                      later",
                 );
@@ -1004,14 +1020,14 @@ impl NameChecker<'_> {
                 && !is_pinned
             {
                 let message = format!("an upgrade without {PROTOCOL_VERSION} is not simulated");
-                self.cx.error("E0319", &step.span, message).help(
+                self.cx.error(UnavailableFeature, &step.span, message).help(
                     "set it in this step's `kafka-config`; otherwise upgraded brokers cannot \
                          replicate from old ones",
                 );
             }
             if change.mode.is_some() && !cluster.is_migrating() {
                 self.cx
-                    .error("E0319", &step.span, "`mode` is only valid in a migration")
+                    .error(UnavailableFeature, &step.span, "`mode` is only valid in a migration")
                     .help(MIGRATE_TO);
             }
             let targets = self.names.static_nodes(&step.action.targets).unwrap_or_default();
@@ -1022,7 +1038,7 @@ impl NameChecker<'_> {
             {
                 let message = format!("`{other}` is neither a broker nor a controller");
                 self.cx
-                    .error("E0319", &step.span, message)
+                    .error(UnavailableFeature, &step.span, message)
                     .help("start it in a separate step, without a Kafka version, mode or config");
             }
             if change.needs_zookeeper()
@@ -1032,7 +1048,7 @@ impl NameChecker<'_> {
             {
                 let message = format!("`{other}` is not a ZooKeeper server");
                 self.cx
-                    .error("E0319", &step.span, message)
+                    .error(UnavailableFeature, &step.span, message)
                     .help("start it in a separate step, without a ZooKeeper version or config");
             }
         }
@@ -1043,7 +1059,7 @@ impl NameChecker<'_> {
             && !cluster.voters().iter().any(|voter| cluster.new_nodes.contains(*voter))
         {
             let message = "`add-voters` requires one ensemble or static quorum of ordinary voters";
-            self.cx.error("E0319", &count.span, message).help(
+            self.cx.error(UnavailableFeature, &count.span, message).help(
                 "each node must list exactly the existing voters, by host name, and `new-nodes` \
                  must not be set; for a dynamic quorum, use `spare-controllers`",
             );
@@ -1056,7 +1072,9 @@ impl NameChecker<'_> {
                 || cluster.brokers.iter().any(|broker| !broker.release.has_kraft()))
         {
             let message = "`migrate-to` requires Kafka 3.9 brokers in ZooKeeper mode";
-            self.cx.error("E0319", &target.span, message).help("set `kafka-version = \"3.9\"`");
+            self.cx
+                .error(UnavailableFeature, &target.span, message)
+                .help("set `kafka-version = \"3.9\"`");
         }
     }
 
@@ -1069,7 +1087,7 @@ impl NameChecker<'_> {
                 for node in self.names.nodes(pattern) {
                     if let Some((before, first)) = host_of.insert(node.clone(), (host, span)) {
                         let message = format!("`{node}` is already on host `{before}`");
-                        let report = self.cx.error("E0316", span, message);
+                        let report = self.cx.error(NodeOnTwoHosts, span, message);
                         report
                             .label("listed again here")
                             .also(first, "first listed here")
@@ -1096,7 +1114,7 @@ impl NameChecker<'_> {
                      brokers ({brokers})",
                     topic.name
                 );
-                let report = self.cx.error("E0318", &topic.span, message);
+                let report = self.cx.error(TooManyReplicas, &topic.span, message);
                 report.label("Kafka would reject this topic").help(
                     "lower `replication-factor`, or create the topic in a step with `expect-exit \
                      = 1`",
@@ -1109,7 +1127,7 @@ impl NameChecker<'_> {
                 cluster.topics.iter().any(|topic| *step.id == format!("create-{}", topic.name));
             if creates || self.names.all().contains(&step.id) {
                 let message = format!("`{}` is already the name of a node", step.id.value);
-                let report = self.cx.error("E0309", &step.id.span, message);
+                let report = self.cx.error(DuplicateName, &step.id.span, message);
                 report.help(
                     "rename the step; its admin tool runs as a node named after the step's id",
                 );
@@ -1135,7 +1153,7 @@ impl NameChecker<'_> {
                         .any(|broker| !broker.release.has_reassignment_api()) =>
                 {
                     let message = "reassignment is not simulated for Kafka 2.3";
-                    let report = self.cx.error("E0109", &step.span, message);
+                    let report = self.cx.error(InvalidConfigValue, &step.span, message);
                     report.help(
                         "Kafka 2.3 reassigns through ZooKeeper; set `kafka-version` to 2.5 or \
                          later",
@@ -1148,7 +1166,7 @@ impl NameChecker<'_> {
                     if topic_names::is_internal(topic) =>
                 {
                     let message = format!("adding partitions to `{topic}` is not simulated");
-                    self.cx.error("E0109", &step.span, message).help(
+                    self.cx.error(InvalidConfigValue, &step.span, message).help(
                         "remove this step; Kafka does not support it, because brokers keep the \
                          old partition count until they restart, and then look for groups and \
                          transactions in different partitions",
@@ -1176,7 +1194,8 @@ impl NameChecker<'_> {
                 Err(error) => {
                     let written = section.controller_config.get(&error.key);
                     if let Some(written) = written.or(section.kafka_config.get(&error.key)) {
-                        let report = self.cx.error("E0109", &written.span, error.to_string());
+                        let report =
+                            self.cx.error(InvalidConfigValue, &written.span, error.to_string());
                         report.label(format!("{} would not start", node.name));
                     }
                     return;
@@ -1190,7 +1209,7 @@ impl NameChecker<'_> {
             if topic.config.keys().all(|key| config::topic_keys().any(|valid| valid == key))
                 && let Err(why) = settings.topic_defaults.with_overrides(&topic.config)
             {
-                let report = self.cx.error("E0109", &topic.span, why);
+                let report = self.cx.error(InvalidConfigValue, &topic.span, why);
                 report.label("Kafka would reject this topic");
             }
         }
@@ -1207,7 +1226,7 @@ impl NameChecker<'_> {
         let ids: Vec<i32> = cluster.brokers.iter().filter_map(Broker::id).collect();
         if let Some(unknown) = replicas.flatten().find(|id| !ids.contains(id)) {
             let message = format!("topic `{topic}` has a replica on broker {unknown}");
-            let report = self.cx.error("E0317", span, message).label("no broker has this id");
+            let report = self.cx.error(UnknownBroker, span, message).label("no broker has this id");
             let ids: Vec<_> = ids.iter().map(ToString::to_string).collect();
             report.help(format!("the broker ids are {}", ids.join(", ")));
         }

@@ -3,6 +3,11 @@
 //!
 //! Times that are valid but probably unintended are reported by [`crate::check::lint`].
 
+use report::diagnostic_code::ScenarioCode::{
+    CircularTimes, ExpectationAfterEnd, QuorumNeverRestored, ReversedOutage, ReversedWindow,
+    StepAfterEnd,
+};
+
 use crate::Scenario;
 use crate::check::names::ScenarioNames;
 use crate::check::step_times::StepTimes;
@@ -46,7 +51,7 @@ impl<'s> TimeChecker<'s> {
             let message = format!("the time of step `{}` depends on itself", step.id.value);
             let mut report = self
                 .cx
-                .error("E0503", step.when.span(), message)
+                .error(CircularTimes, step.when.span(), message)
                 .label("circular reference")
                 .help("give one of these steps an absolute time, such as `10s`");
             for other in &cycle[1..] {
@@ -61,7 +66,7 @@ impl<'s> TimeChecker<'s> {
         }
         if self.times.first_firing(&step.id).is_some_and(|time| time.latest >= self.times.end) {
             let message = format!("step `{}` may be due after the end of the run", step.id.value);
-            let report = self.cx.error("E0501", &span, message).label("too late");
+            let report = self.cx.error(StepAfterEnd, &span, message).label("too late");
             self.label_end_of_run(report).help("increase `duration`, or schedule the step earlier");
         }
     }
@@ -84,7 +89,7 @@ impl<'s> TimeChecker<'s> {
         if self.times.is_before(&window.to, &window.from) {
             let message = "this window ends before it begins";
             self.cx
-                .error("E0502", &window.span, message)
+                .error(ReversedWindow, &window.span, message)
                 .label("reversed window")
                 .help("write the earlier time first");
         }
@@ -95,7 +100,7 @@ impl<'s> TimeChecker<'s> {
         if self.times.range(&window.to).is_some_and(|time| time.latest > self.times.end) {
             let message = "this expectation cannot be evaluated, because its window extends past \
                  the end of the run";
-            let report = self.cx.error("E0505", &self.end_of(&window.span), message);
+            let report = self.cx.error(ExpectationAfterEnd, &self.end_of(&window.span), message);
             let report = self.label_end_of_run(report.label("after the end of the run"));
             report.help("increase `duration`, or use an earlier time");
         }
@@ -115,7 +120,8 @@ impl<'s> TimeChecker<'s> {
             self.check_window(window);
             if self.times.is_before(&window.to, &opens.from) {
                 let message = "this outage ends before it begins";
-                let report = self.cx.error("E0506", &window.span, message).label("ends here");
+                let report =
+                    self.cx.error(ReversedOutage, &window.span, message).label("ends here");
                 report.also(&opens.span, "begins here").help("use a later time for `ends`");
             }
         }
@@ -155,8 +161,10 @@ impl<'s> TimeChecker<'s> {
             if needs_quorum(&stated.condition) {
                 let message = "this condition needs a quorum, but a majority of the voters is \
                      permanently lost";
-                let report =
-                    self.cx.error("E0504", &stated.text.span, message).label("can never be true");
+                let report = self
+                    .cx
+                    .error(QuorumNeverRestored, &stated.text.span, message)
+                    .label("can never be true");
                 let report = report.also(&by.span, "the quorum is lost in this step");
                 report.help("add a `start`, `resume` or `reconnect` step that restores a majority");
             }

@@ -4,6 +4,10 @@
 use kafka_client::GroupProtocol;
 use kafka_wire::release::KafkaRelease;
 use machine::Duration;
+use report::diagnostic_code::ScenarioCode::{
+    ConflictingValues, EmptyList, InvalidAddress, InvalidClient, InvalidName, InvalidZnodePath,
+    OutOfRange, UnknownKey,
+};
 
 use crate::clients::client::{
     self, ClientEntry, ClientWorkload, ConsumerWorkload, DEFAULT_HEARTBEAT_INTERVAL, KnownServers,
@@ -68,15 +72,15 @@ pub fn check_load(produce: &ProducerWorkload, fields: &TableReader<'_>) {
             produce.records, produce.bytes
         );
         let help = format!("keep `records` × `bytes` within {} MiB", limits::BATCH_BYTES_MAX >> 20);
-        fields.cx.error("E0105", &fields.value_span("records"), message).help(help);
+        fields.cx.error(OutOfRange, &fields.value_span("records"), message).help(help);
     }
     if produce.every == Duration::ZERO {
         let message = "`every` must be greater than zero";
-        fields.cx.error("E0105", &fields.text_span("every"), message);
+        fields.cx.error(OutOfRange, &fields.text_span("every"), message);
     }
     if produce.properties.has(&client::MAX_BLOCK) && produce.transactions.is_some() {
         let message = "max.block.ms is not simulated for transactions";
-        let report = fields.cx.error("E0408", &fields.key_span("max-block"), message);
+        let report = fields.cx.error(ConflictingValues, &fields.key_span("max-block"), message);
         report.help("remove `max-block`; the simulated application retries a call that times out");
     }
 }
@@ -93,11 +97,12 @@ pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
     if let Some(transactions) = &produce.transactions {
         if produce.idempotent != Some(true) {
             let message = "a transactional producer must be idempotent";
-            cx.error("E0114", &fields.key_span("idempotent"), message).help("remove `idempotent`");
+            cx.error(InvalidClient, &fields.key_span("idempotent"), message)
+                .help("remove `idempotent`");
         }
         if transactions.id.as_ref().is_some_and(|id| !(1..=255).contains(&id.len())) {
             let span = fields.text_span("transactional-id");
-            cx.error("E0305", &span, "a transactional id must be 1 to 255 bytes long");
+            cx.error(InvalidName, &span, "a transactional id must be 1 to 255 bytes long");
         }
         fields.check_interval("transaction-timeout", transactions.timeout);
         fields.check_interval("commit-after", transactions.duration);
@@ -112,7 +117,7 @@ pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
             "an idempotent producer"
         };
         let message = format!("this value of `{key}` is not valid for {producer}");
-        let report = cx.error("E0114", &fields.key_span(key), message);
+        let report = cx.error(InvalidClient, &fields.key_span(key), message);
         report.label("the producer would not start").help(help);
     }
 
@@ -120,7 +125,7 @@ pub fn check_producer(produce: &ProducerWorkload, fields: &TableReader<'_>) {
     let batch = u64::from(produce.bytes.max(batch_size));
     if produce.properties.number(&client::BUFFER_MEMORY).is_some_and(|buffer: u64| buffer < batch) {
         let span = fields.value_span("buffer-memory");
-        cx.error("E0114", &span, "`buffer-memory` is too small for one batch")
+        cx.error(InvalidClient, &span, "`buffer-memory` is too small for one batch")
             .label("every `send` would fail")
             .help("set `buffer-memory` to at least the larger of `batch-size` and `bytes`");
     }
@@ -138,7 +143,7 @@ fn check_delivery(produce: &ProducerWorkload, fields: &TableReader<'_>) {
         );
         let keys = ["delivery-timeout", "request-timeout", "linger"];
         let key = keys.into_iter().find(|key| fields.has(key)).unwrap_or_default();
-        let report = fields.cx.error("E0114", &fields.value_span(key), message);
+        let report = fields.cx.error(InvalidClient, &fields.value_span(key), message);
         report
             .label("the producer would not start")
             .help("raise `delivery-timeout`, or lower `request-timeout` or `linger`");
@@ -156,7 +161,7 @@ pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
         if has_load {
             let message = "an `output` cannot set its own load, because it writes one \
                          record per record consumed";
-            let report = fields.cx.error("E0101", &fields.value_span("output"), message);
+            let report = fields.cx.error(UnknownKey, &fields.value_span("output"), message);
             report.help("remove `rate`, `every`, `records`, `batches` and `max-block`");
         }
     }
@@ -187,7 +192,11 @@ pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
         ));
     }
     if consume.group.as_ref().is_some_and(|group| !(1..=255).contains(&group.len())) {
-        cx.error("E0305", &fields.text_span("group-id"), "a group id must be 1 to 255 bytes long");
+        cx.error(
+            InvalidName,
+            &fields.text_span("group-id"),
+            "a group id must be 1 to 255 bytes long",
+        );
     }
 
     let heartbeat =
@@ -197,14 +206,14 @@ pub fn check_consumer(consume: &ConsumerWorkload, fields: &TableReader<'_>) {
     {
         let message =
             format!("`session-timeout` must be greater than the heartbeat interval ({heartbeat})");
-        cx.error("E0105", &fields.text_span("session-timeout"), message);
+        cx.error(OutOfRange, &fields.text_span("session-timeout"), message);
     }
 
     if let Some(partitions) = &consume.partitions {
         fields.check_range("partitions", partitions.iter().min().copied(), 0..=u64::MAX);
         if partitions.is_empty() {
             let span = fields.value_span("partitions");
-            cx.error("E0116", &span, "`partitions` cannot be empty")
+            cx.error(EmptyList, &span, "`partitions` cannot be empty")
                 .help("remove `partitions` to consume all partitions");
         }
     }
@@ -234,7 +243,7 @@ fn check_consumer_protocol(
                 format!("with the consumer protocol, {setting} is controlled by the brokers");
             fields
                 .cx
-                .error("E0114", &fields.key_span(key), message)
+                .error(InvalidClient, &fields.key_span(key), message)
                 .label("the consumer would not start")
                 .help(format!(
                     "remove `{key}`, and set `group.consumer.{setting}` in `kafka-config`"
@@ -245,7 +254,7 @@ fn check_consumer_protocol(
 
 pub fn report_assignor(protocol: &str, assignor: &str, fields: &TableReader<'_>) {
     let message = format!("the {protocol} protocol has no assignor `{assignor}`");
-    let report = fields.cx.error("E0114", &fields.value_span("assignor"), message);
+    let report = fields.cx.error(InvalidClient, &fields.value_span("assignor"), message);
     report.label("the consumer would not start").help(
         "use `range` or `cooperative-sticky` with the classic protocol, and `uniform` or `range` \
          with the consumer protocol",
@@ -258,7 +267,7 @@ pub fn check_path(path: &Located<String>, cx: &FileContext) -> Option<()> {
     let is_good = parts.is_some_and(|mut parts| parts.all(|part| !matches!(part, "" | "." | "..")));
     if !is_good || path.chars().any(char::is_control) {
         let message = format!("invalid znode path `{}`", path.value);
-        let report = cx.error("E0110", &path.span, message);
+        let report = cx.error(InvalidZnodePath, &path.span, message);
         report.help(
             "a path must start with `/`, must not end with `/`, and must not contain an empty, \
              `.` or `..` segment",
@@ -277,14 +286,14 @@ pub fn check_bootstrap(addresses: &[String], fields: &TableReader<'_>) {
 pub fn check_addresses(addresses: &[Located<String>], fields: &TableReader<'_>) {
     if addresses.is_empty() {
         let span = fields.value_span("bootstrap");
-        fields.cx.error("E0116", &span, "`bootstrap` cannot be empty").help(
+        fields.cx.error(EmptyList, &span, "`bootstrap` cannot be empty").help(
             "add an address such as `kafka-1:9092`, or remove `bootstrap` to use all brokers",
         );
     }
     for address in addresses {
         if !is_address(address) {
             let message = format!("`{}` is not an address", address.value);
-            let report = fields.cx.error("E0112", &address.span, message);
+            let report = fields.cx.error(InvalidAddress, &address.span, message);
             report.help("write `host:port`, as in `kafka-1:9092`");
         }
     }

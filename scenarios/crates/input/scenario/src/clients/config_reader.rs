@@ -3,6 +3,9 @@
 //! client is parsed.
 
 use machine::SortedSet;
+use report::diagnostic_code::ScenarioCode::{
+    ExclusiveKeys, InvalidClient, UnknownKey, UnsupportedVersion, WrongType,
+};
 use report::not_simulated::NotSimulated;
 use serde_json::json;
 use toml::Spanned;
@@ -104,10 +107,10 @@ impl PropertyNames {
         let has_plug_in = properties.iter().any(|(name, _)| PLUG_IN_PROPERTIES.contains(&name));
         for (name, value) in properties.other_than(self.simulated) {
             if let Some(key) = self.key_of(name) {
-                cx.error("E0101", span, format!("`{name}` cannot be set as a property"))
+                cx.error(UnknownKey, span, format!("`{name}` cannot be set as a property"))
                     .help(format!("use the builder's method for `{key}`"));
             } else if !(self.contains(name) || has_plug_in && may_belong_to_plug_in(name)) {
-                cx.error("E0101", span, format!("no engine uses the property `{name}` here"))
+                cx.error(UnknownKey, span, format!("no engine uses the property `{name}` here"))
                     .suggest(name, self.all());
             } else if fields.entries().is_empty() {
                 // The parser has checked the values of a table, at their own positions.
@@ -207,7 +210,7 @@ pub(crate) fn read_with<T>(
         let translation = translate(&name, key, &value.value);
         if let Some(closest) = closest_simulated_value(key, &translation) {
             let message = format!("{name}={} is not simulated", value.value);
-            cx.error("E0107", &value.span, message).help(format!("use {closest}"));
+            cx.error(UnsupportedVersion, &value.span, message).help(format!("use {closest}"));
             continue;
         }
 
@@ -218,7 +221,7 @@ pub(crate) fn read_with<T>(
         }
         if is_set(key, fields, &translated) {
             let report = cx.error(
-                "E0403",
+                ExclusiveKeys,
                 &value.span,
                 format!("`{name}` sets `{key}`, which is already set"),
             );
@@ -293,7 +296,7 @@ fn check_assignor_property(table: &DeTable<'_>, names: &[(String, Span)], cx: &F
     };
     if let Some((_, span)) = names.iter().find(|(name, _)| name == foreign) {
         let message = format!("{foreign} cannot be set with group.protocol={protocol}");
-        cx.error("E0114", span, message)
+        cx.error(InvalidClient, span, message)
             .label("the consumer would not start")
             .help("remove this property, or change `group.protocol`");
     }
@@ -303,15 +306,15 @@ fn check_assignor_property(table: &DeTable<'_>, names: &[(String, Span)], cx: &F
 fn check_java_value(name: &str, value: &Located<String>, cx: &FileContext) {
     let is_number = [".ms", ".bytes", ".size"].iter().any(|unit| name.ends_with(unit));
     if is_number && value.parse::<i64>().is_err() {
-        cx.error("E0103", &value.span, format!("`{name}` must be an integer"));
+        cx.error(WrongType, &value.span, format!("`{name}` must be an integer"));
     } else if value.contains(char::is_control) {
-        cx.error("E0103", &value.span, format!("`{name}` must not contain control characters"));
+        cx.error(WrongType, &value.span, format!("`{name}` must not contain control characters"));
     }
 }
 
 fn report_unknown(name: &str, span: &Span, cx: &FileContext) {
     let known = PRODUCER.all().chain(CONSUMER.all()).chain(IGNORED.split_whitespace());
-    cx.error("E0101", span, format!("`{name}` is not a Kafka client property"))
+    cx.error(UnknownKey, span, format!("`{name}` is not a Kafka client property"))
         .label("unknown property")
         .suggest(name, SortedSet::from_iter(known));
 }

@@ -1,6 +1,7 @@
 //! A JVM program that runs as a node on the Apache engine.
 
 use machine::SortedMap;
+use report::diagnostic_code::ScenarioCode::OutOfRange;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -86,7 +87,7 @@ fn read_files(
     for (name, contents) in entries(value, "`files`", fields.cx) {
         if name.value.contains('/') || matches!(name.value, "" | "." | "..") {
             let message = format!("invalid file name `{}`", name.value);
-            fields.cx.error("E0105", &name.span, message).help("use a name without a directory");
+            fields.cx.error(OutOfRange, &name.span, message).help("use a name without a directory");
         }
         if let Some(contents) = text(contents, &format!("file `{}`", name.value), fields.cx) {
             files.insert(name.value.to_owned(), contents.value);

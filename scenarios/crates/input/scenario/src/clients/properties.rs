@@ -7,6 +7,7 @@
 use std::ops::RangeInclusive;
 
 use machine::{Duration, SortedMap};
+use report::diagnostic_code::ScenarioCode::WrongType;
 use serde::{Deserialize, Serialize};
 
 use crate::syntax::table_reader::TableReader;
@@ -144,7 +145,7 @@ impl ClientProperties {
                 (PropertyValues::Time, _, Some(_)) => {}
                 _ => {
                     let message = format!("`{name}` must be a non-negative integer");
-                    fields.cx.error("E0103", &fields.value_span(key), message);
+                    fields.cx.error(WrongType, &fields.value_span(key), message);
                 }
             }
         }

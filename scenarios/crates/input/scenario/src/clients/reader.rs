@@ -3,6 +3,9 @@
 use cluster::diagnostic::Diagnostic;
 use kafka_client::{GroupProtocol, TransactionConfig};
 use machine::Duration;
+use report::diagnostic_code::ScenarioCode::{
+    InvalidRate, InvalidValue, NoWorkload, TwoWorkloads, UnknownKey, WrongType,
+};
 use serde_json::{Value as Json, json};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -39,13 +42,13 @@ pub fn read(fields: &mut TableReader<'_>) -> Option<ClientEntry> {
     let [(work, description)] = written[..] else {
         if let [(first, _), (second, _), ..] = written[..] {
             let message = "a client can only have one workload";
-            let report = fields.cx.error("E0407", &fields.key_span(second), message);
+            let report = fields.cx.error(TwoWorkloads, &fields.key_span(second), message);
             let report =
                 report.label("second workload").also(&fields.key_span(first), "first workload");
             report.help("declare a separate `[[clients]]` entry for each workload");
         } else {
             let works = workload_names().map(|work| format!("`{work}`")).collect::<Vec<_>>();
-            let report = fields.cx.error("E0406", &fields.span, "this client has no workload");
+            let report = fields.cx.error(NoWorkload, &fields.span, "this client has no workload");
             report.label("missing workload").help(format!("add one of {}", works.join(", ")));
         }
         fields.ignore_others();
@@ -276,7 +279,7 @@ fn read_topic(fields: &mut TableReader<'_>) -> Option<String> {
     if fields.entries().get("topic").is_some_and(|topic| topic.get_ref().is_array()) {
         fields.ignore("topic");
         let message = "a client can use only one topic";
-        let report = fields.cx.error("E0103", &fields.value_span("topic"), message);
+        let report = fields.cx.error(WrongType, &fields.value_span("topic"), message);
         report.help("declare one client for each topic, each with its own consumer group");
         return None;
     }
@@ -380,7 +383,7 @@ pub fn read_rate(fields: &mut TableReader<'_>, interval_key: &'static str) -> Op
         let every = parse_rate(&rate);
         if every.is_none() {
             let message = format!("`{}` is not a rate", rate.value);
-            let report = fields.cx.error("E0111", &rate.span, message);
+            let report = fields.cx.error(InvalidRate, &rate.span, message);
             report.help("write the number of batches per `s`, `m` or `h`, as in `200/s`");
         }
         return every;
@@ -419,7 +422,8 @@ fn read_acks(fields: &mut TableReader<'_>) -> Option<Acks> {
         "1" => Some(Acks::Leader),
         "0" => Some(Acks::None),
         _ => {
-            let report = fields.cx.error("E0106", &value.span(), "`acks` must be \"all\", 1 or 0");
+            let report =
+                fields.cx.error(InvalidValue, &value.span(), "`acks` must be \"all\", 1 or 0");
             report.label("invalid value");
             None
         }
@@ -539,7 +543,7 @@ fn read_properties<T>(
     // A workload has no way to pass approximations on to the report, so ignored properties are
     // errors here.
     for ignored in cx.to_source().approximations {
-        cx.error("E0101", &NOWHERE, ignored.value.to_string()).help("remove these properties");
+        cx.error(UnknownKey, &NOWHERE, ignored.value.to_string()).help("remove these properties");
     }
     cx.finish(found)
 }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
+use report::diagnostic_code::ScenarioCode::OutOfRange;
 use serde::{Deserialize, Serialize};
 
 use crate::syntax::table_reader::TableReader;
@@ -114,7 +115,7 @@ pub(crate) fn read(
             }
             Err(error) => {
                 let help = "write `lib/name.jar`, `Name.java` or `group:artifact:version`";
-                fields.cx.error("E0105", &text.span, error.to_string()).help(help);
+                fields.cx.error(OutOfRange, &text.span, error.to_string()).help(help);
             }
         }
     }

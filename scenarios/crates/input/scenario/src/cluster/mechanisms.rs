@@ -8,6 +8,7 @@ use std::marker::PhantomData;
 
 use cluster::diagnostic::Diagnostic;
 use machine::SortedMap;
+use report::diagnostic_code::ScenarioCode::{InvalidValue, UnknownKey};
 use serde::de::value::MapDeserializer;
 use serde::de::{self, DeserializeOwned, IntoDeserializer};
 use serde::{Deserialize, Serialize};
@@ -224,7 +225,7 @@ fn find_mechanism<'k>(
     let found = known.iter().find(|field| scenario_word(&field.name) == key.value);
     if found.is_none() {
         let message = format!("unknown mechanism `{}`", key.value);
-        let report = cx.error("E0101", &key.span, message).label("unknown key");
+        let report = cx.error(UnknownKey, &key.span, message).label("unknown key");
         let names: Vec<_> = known.iter().map(|field| scenario_word(&field.name)).collect();
         report.suggest(key, names.iter().map(String::as_str));
     }
@@ -261,5 +262,5 @@ fn read_word(
 fn find_word(word: &Located<String>, key: &str, names: &[&str], cx: &FileContext) -> Option<Json> {
     let keywords: Vec<_> = names.iter().map(|name| scenario_word(name)).collect();
     let words: Vec<_> = keywords.iter().map(String::as_str).zip(names.iter().copied()).collect();
-    look_up(word, key, "E0106", &words, cx).map(Json::from)
+    look_up(word, key, InvalidValue, &words, cx).map(Json::from)
 }

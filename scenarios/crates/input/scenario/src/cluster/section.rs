@@ -9,6 +9,9 @@ use cluster::{
 };
 use kafka_wire::release::KafkaRelease;
 use machine::{Duration, SortedMap, WorkTime};
+use report::diagnostic_code::ScenarioCode::{
+    DuplicateName, MissingKey, NoBrokers, OutOfRange, UnavailableFeature, UnsupportedVersion,
+};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
@@ -508,7 +511,7 @@ fn check_source_keys(has: &dyn Fn(&str) -> bool, fields: &TableReader<'_>) {
     not_both("from", "server-entries");
     if !has("from") && !has("zookeeper") {
         let report = fields.cx.error(
-            "E0102",
+            MissingKey,
             &fields.span,
             "[cluster] defines no ZooKeeper servers or controllers",
         );
@@ -518,7 +521,7 @@ fn check_source_keys(has: &dyn Fn(&str) -> bool, fields: &TableReader<'_>) {
 
 pub(crate) fn report_no_controllers(key: &str, fields: &TableReader<'_>) {
     let message = format!("`{key}` requires `controllers` in [cluster]");
-    let report = fields.cx.error("E0319", &fields.key_span(key), message);
+    let report = fields.cx.error(UnavailableFeature, &fields.key_span(key), message);
     report.help(format!(
         "remove `{key}`, or define a KRaft cluster with `controllers = 3` instead of `zookeeper` \
          or `from`"
@@ -544,7 +547,7 @@ fn check_needs_brokers(
         let message = format!("[cluster] has `{key}` but no brokers");
         fields
             .cx
-            .error("E0311", &fields.key_span(key), message)
+            .error(NoBrokers, &fields.key_span(key), message)
             .help("add `brokers = 3` to [cluster]");
         return None;
     }
@@ -556,7 +559,7 @@ fn check_topic_names(topics: &[Located<Topic>], cx: &FileContext) {
     for topic in topics {
         if let Some(first) = seen.get(&topic.name) {
             let message = format!("duplicate topic `{}`", topic.name);
-            let report = cx.error("E0309", &topic.span, message);
+            let report = cx.error(DuplicateName, &topic.span, message);
             report
                 .label("defined again here")
                 .also(first, "first defined here")
@@ -568,14 +571,15 @@ fn check_topic_names(topics: &[Located<Topic>], cx: &FileContext) {
 
 fn check_probe(limit: &Located<Duration>, cx: &FileContext) {
     if limit.value < Duration::from_secs(1) {
-        cx.error("E0105", &limit.span, "the liveness probe's timeouts must be at least 1s");
+        cx.error(OutOfRange, &limit.span, "the liveness probe's timeouts must be at least 1s");
     }
 }
 
 fn check_spares(layout: ControllerLayout, fields: &TableReader<'_>) {
     if layout.spares > 0 && !layout.is_dynamic {
         let message = "a static quorum cannot have spare controllers";
-        let report = fields.cx.error("E0319", &fields.key_span("spare-controllers"), message);
+        let report =
+            fields.cx.error(UnavailableFeature, &fields.key_span("spare-controllers"), message);
         report.help("set `voters = \"dynamic\"`, or remove `spare-controllers`");
     }
 }
@@ -588,7 +592,7 @@ fn check_brokers(brokers: u64, source: Option<&ServerSource>, fields: &TableRead
     if brokers < combined {
         let message =
             format!("`brokers` must be at least {combined}, the number of combined nodes");
-        let report = fields.cx.error("E0105", &fields.value_span("brokers"), message);
+        let report = fields.cx.error(OutOfRange, &fields.value_span("brokers"), message);
         report
             .label("too few")
             .help("`brokers` includes the combined nodes; increase or remove it");
@@ -885,7 +889,7 @@ fn read_features(
         {
             levels.insert(name, level);
         } else {
-            cx.error("E0105", &text.span, "invalid feature level")
+            cx.error(OutOfRange, &text.span, "invalid feature level")
                 .help("write a name and a number, such as `\"group.version\" = 0`");
         }
     }
@@ -1064,8 +1068,12 @@ fn read_run_on(
     })?;
     let text = table_reader::text(value, "`run-on`", cx)?;
     let variant = text.parse::<KafkaVariant>().map_err(|help| {
-        cx.error("E0107", &text.span, format!("`{}` is not a valid `run-on`", text.value))
-            .help(help);
+        cx.error(
+            UnsupportedVersion,
+            &text.span,
+            format!("`{}` is not a valid `run-on`", text.value),
+        )
+        .help(help);
     });
     let variant = variant.ok()?;
     let number = text.trim().split('-').next().unwrap_or_default();
@@ -1093,6 +1101,9 @@ fn check_version(version: &'static KafkaRelease, source: &ServerSource, fields: 
     let kafka_variant = KafkaVariant { version, is_kraft };
     if !kafka_variant.is_simulated() {
         let message = format!("this Kafka version {problem}");
-        fields.cx.error("E0319", &fields.value_span("kafka-version"), message).help(help);
+        fields
+            .cx
+            .error(UnavailableFeature, &fields.value_span("kafka-version"), message)
+            .help(help);
     }
 }

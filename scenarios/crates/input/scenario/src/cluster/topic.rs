@@ -3,6 +3,9 @@
 use broker::config;
 use cluster::{Topic, TopicName};
 use machine::{SortedMap, SortedSet};
+use report::diagnostic_code::ScenarioCode::{
+    ConflictingValues, InvalidAssignment, InvalidName, UnknownConfig, WrongType,
+};
 use serde_json::{Value as Json, json};
 
 use crate::syntax::file_context::{FileContext, Located, Span};
@@ -87,7 +90,7 @@ pub fn read_size(
     let size = cluster::parse_size(&text);
     if size.is_none() {
         let report =
-            fields.cx.error("E0103", &text.span, format!("`{}` is not a size", text.value));
+            fields.cx.error(WrongType, &text.span, format!("`{}` is not a size", text.value));
         report.help("write a number with a unit such as `MB`, `GB`, `GiB` or `TB`, as in `500MB`");
     }
     size
@@ -115,7 +118,8 @@ pub fn read_options(name: Option<TopicName>, fields: &mut TableReader<'_>) -> Op
         && let Some(before) = config.insert(MIN_INSYNC.to_string(), min_insync.to_string())
     {
         let message = format!("`{MIN_INSYNC}` is already set to {before} in `config`");
-        let report = fields.cx.error("E0408", &fields.key_span("min-insync-replicas"), message);
+        let report =
+            fields.cx.error(ConflictingValues, &fields.key_span("min-insync-replicas"), message);
         report
             .also(&fields.key_span("config"), "also set here")
             .help("remove one of the two settings");
@@ -140,7 +144,7 @@ fn reconcile_count(
 ) -> u64 {
     if let Some(written) = written.filter(|written| assigned > 0 && *written != assigned) {
         let message = format!("`{key}` is {written}, but `replicas` implies {assigned}");
-        let report = fields.cx.error("E0408", &fields.value_span(key), message);
+        let report = fields.cx.error(ConflictingValues, &fields.value_span(key), message);
         report
             .also(&fields.value_span("replicas"), "conflicts with this assignment")
             .help(format!("remove `{key}`"));
@@ -182,7 +186,7 @@ fn check_replicas(is_new: bool, partitions: &[(Vec<i32>, Span)], cx: &FileContex
         } else {
             continue;
         };
-        cx.error("E0115", span, message);
+        cx.error(InvalidAssignment, span, message);
         return None;
     }
     Some(())
@@ -193,7 +197,7 @@ pub fn check_name(name: &Located<String>, cx: &FileContext) -> Option<TopicName>
     match name.parse::<TopicName>() {
         Ok(name) => Some(name),
         Err(error) => {
-            cx.error("E0305", &name.span, error.to_string()).help(error.help());
+            cx.error(InvalidName, &name.span, error.to_string()).help(error.help());
             None
         }
     }
@@ -257,7 +261,7 @@ impl SettingsOf {
             return;
         }
         let message = format!("unknown {owner} config `{}`", name.value);
-        cx.error("E0108", &name.span, message).label("unknown config").suggest(name, names);
+        cx.error(UnknownConfig, &name.span, message).label("unknown config").suggest(name, names);
     }
 }
 

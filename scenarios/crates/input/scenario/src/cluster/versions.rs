@@ -2,6 +2,7 @@
 
 use cluster::Version;
 use kafka_wire::release::KafkaRelease;
+use report::diagnostic_code::ScenarioCode::UnsupportedVersion;
 use report::not_simulated::NotSimulated;
 use serde_json::json;
 use zookeeper::release::ZooKeeperRelease;
@@ -145,7 +146,7 @@ fn report(
             "use an Apache {software} version number; it is simulated as one of these releases: {}",
             models.join(", ")
         );
-        fields.cx.error("E0107", &version.span, message).help(help);
+        fields.cx.error(UnsupportedVersion, &version.span, message).help(help);
         return;
     };
     if let Some(approximation) = approximation(software, version, model) {

@@ -5,6 +5,7 @@ use std::cell::RefCell;
 
 use cluster::keys::ZOOKEEPER_KEYS;
 use machine::SortedMap;
+use report::diagnostic_code::ScenarioCode::UnknownConfig;
 use serde_json::json;
 use toml::de::DeValue;
 
@@ -68,17 +69,18 @@ pub(crate) fn flag_text(key: &str, flag: bool) -> String {
 pub(crate) fn check_key(key: &Located<String>, cx: &FileContext) {
     if !is_known(key) && cluster::misspelt_key(key, documented_keys()).is_some() {
         let message = format!("the zoo.cfg setting `{}` is unknown", key.value);
-        cx.error("E0108", &key.span, message).suggest(key, documented_keys());
+        cx.error(UnknownConfig, &key.span, message).suggest(key, documented_keys());
     }
 }
 
 /// Reports a key that a step cannot change.
 pub(crate) fn check_changeable(key: &Located<String>, cx: &FileContext) {
     if FIXED_KEYS.contains(&key.as_str()) {
-        cx.error("E0108", &key.span, format!("changing `{}` is not simulated", key.value)).help(
-            "a server's directories and client port are fixed; use `wipe` for an empty \
+        cx.error(UnknownConfig, &key.span, format!("changing `{}` is not simulated", key.value))
+            .help(
+                "a server's directories and client port are fixed; use `wipe` for an empty \
              directory, or `block-port` for a port that clients cannot reach",
-        );
+            );
     }
 }
 

@@ -7,6 +7,7 @@ pub mod known_issue;
 
 use locales::{Phrase, phrase};
 use machine::Duration;
+use report::diagnostic_code::ScenarioCode::{ConflictingValues, InvalidOperation, InvalidValue};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -470,7 +471,7 @@ pub(crate) fn find_known(name: &Located<String>, cx: &FileContext) -> Option<Vec
     if found.is_none() {
         let message = format!("there is no known issue named `{}`", name.value);
         let names = KnownIssue::ALL.iter().map(|known| known.name());
-        cx.error("E0106", &name.span, message).suggest(name, names);
+        cx.error(InvalidValue, &name.span, message).suggest(name, names);
     }
     Some(vec![found?])
 }
@@ -572,7 +573,7 @@ fn read_outage(fields: &mut TableReader<'_>) -> Option<ExpectedOutage> {
     let description =
         "The unavailable operation, such as `write(w1)`, `session(*)` or `produce(orders)`";
     fields.require("operation", "add the operation, such as `operation = \"produce(orders)\"`");
-    let operation = fields.phrase("operation", description, "E0203", parse_client_work);
+    let operation = fields.phrase("operation", description, InvalidOperation, parse_client_work);
     let text = fields.text("operation", description);
 
     let begins = fields.time("begins", "The window in which the outage must begin", time::window);
@@ -626,14 +627,14 @@ fn read_loss(fields: &mut TableReader<'_>) -> Option<WrittenLoss> {
     let topic = fields.phrase(
         "records",
         "The data that may be lost: `acked(TOPIC)` or `metadata`",
-        "E0203",
+        InvalidOperation,
         |lexer| {
             if lexer.take_if("metadata") {
                 return Ok(None);
             }
-            lexer.expect("acked", "E0203")?;
-            lexer.expect("(", "E0203")?;
-            lexer.take_topic("E0203").map(Some)
+            lexer.expect("acked", InvalidOperation)?;
+            lexer.expect("(", InvalidOperation)?;
+            lexer.take_topic(InvalidOperation).map(Some)
         },
     );
 
@@ -650,7 +651,7 @@ fn read_loss(fields: &mut TableReader<'_>) -> Option<WrittenLoss> {
         None => {
             let message = "metadata loss can only be allowed for `external-damage`, the loss of \
                  the quorum's disks";
-            let report = fields.cx.error("E0408", &fields.value_span("rule"), message);
+            let report = fields.cx.error(ConflictingValues, &fields.value_span("rule"), message);
             report.help("write `rule = \"external-damage\"`");
             None
         }
@@ -659,11 +660,14 @@ fn read_loss(fields: &mut TableReader<'_>) -> Option<WrittenLoss> {
 
 /// Parses `write(w1)`, `read(*)`, `session(lock1)` or `produce(orders)`.
 pub(crate) fn parse_client_work(lexer: &mut Lexer<'_>) -> Parse<(&'static str, Vec<String>)> {
-    let word = lexer.take_word("a client operation such as `produce(orders)`", "E0203")?;
+    let word = lexer.take_word("a client operation such as `produce(orders)`", InvalidOperation)?;
     let work = match workload_named(&word) {
         Some("java") => {
             let message = "the operations of a `java` client are not observed";
-            lexer.cx.error("E0203", &word.span, message).help("use its `expect-output` instead");
+            lexer
+                .cx
+                .error(InvalidOperation, &word.span, message)
+                .help("use its `expect-output` instead");
             return Err(SyntaxError);
         }
         Some(work) => work,
@@ -671,14 +675,14 @@ pub(crate) fn parse_client_work(lexer: &mut Lexer<'_>) -> Parse<(&'static str, V
         None if word.value == "commit" => "commit",
         None => {
             let message = format!("unknown client operation `{}`", word.value);
-            let report = lexer.cx.error("E0203", &word.span, message);
+            let report = lexer.cx.error(InvalidOperation, &word.span, message);
             report.suggest(&word, workload_names().chain(["session", "commit"]));
             return Err(SyntaxError);
         }
     };
-    lexer.expect("(", "E0203")?;
+    lexer.expect("(", InvalidOperation)?;
     let clients = parse_clients(lexer)?;
-    lexer.expect(")", "E0203")?;
+    lexer.expect(")", InvalidOperation)?;
     Ok((work, clients))
 }
 

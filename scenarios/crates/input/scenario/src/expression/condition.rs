@@ -30,6 +30,7 @@
 
 use kafka_wire::id::TopicPartition;
 use machine::{Metric, MetricSource};
+use report::diagnostic_code::ScenarioCode::{self, InvalidCondition, UnknownRole, UnknownState};
 use serde::{Deserialize, Serialize};
 use zookeeper::client::SessionState;
 
@@ -614,7 +615,7 @@ pub(crate) const CLUSTER_NUMBERS: [(&str, NumericExpr); 4] = [
 ];
 
 /// The error code for invalid conditions.
-const CODE: &str = "E0202";
+const CODE: ScenarioCode = InvalidCondition;
 
 pub fn parse(text: Located<String>, cx: &FileContext) -> Option<StatedCondition> {
     let condition = parse_text(&text, cx, CODE, parse_or)?;
@@ -695,7 +696,7 @@ fn report_unknown_function(lexer: &mut Lexer<'_>) -> SyntaxError {
         .chain(Aggregation::ALL.map(|(name, _)| name))
         .chain(selector::SELECTOR_FUNCTIONS);
     let message = format!("unknown metric or selector `{}(…)`", name.value);
-    lexer.cx.error("E0205", &name.span, message).suggest(&name, functions);
+    lexer.cx.error(UnknownRole, &name.span, message).suggest(&name, functions);
     SyntaxError
 }
 
@@ -804,7 +805,7 @@ fn parse_keyword<T: Clone>(words: &[(&str, T)], what: &str, lexer: &mut Lexer<'_
         return Err(lexer.expected(what, CODE));
     }
     let message = format!("expected {what}, found `{found}`");
-    let report = lexer.cx.error("E0206", &lexer.span_since(lexer.position()), message);
+    let report = lexer.cx.error(UnknownState, &lexer.span_since(lexer.position()), message);
     report.suggest(found, words.iter().map(|(word, _)| *word));
     Err(SyntaxError)
 }

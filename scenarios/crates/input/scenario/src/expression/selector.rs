@@ -28,6 +28,7 @@
 //! name is also a keyword.
 
 use kafka_wire::id::TopicPartition;
+use report::diagnostic_code::ScenarioCode::{self, InvalidPartition, InvalidSelector, UnknownRole};
 use serde::{Deserialize, Serialize};
 
 pub use crate::expression::cluster_query::NodeState;
@@ -405,7 +406,7 @@ pub fn is_pattern(name: &str) -> bool {
 }
 
 /// The error code for invalid selectors.
-pub(crate) const CODE: &str = "E0201";
+pub(crate) const CODE: ScenarioCode = InvalidSelector;
 
 pub(crate) fn report_empty_list(span: &Span, cx: &FileContext) {
     cx.error(CODE, span, "the list of nodes is empty").help("name at least one node");
@@ -557,7 +558,7 @@ fn parse_primary(lexer: &mut Lexer<'_>) -> Parse<Selector> {
             let valid: &[&str] =
                 if other.starts_with("zk.") { &ZOOKEEPER_SELECTORS } else { &CONTROLLER_SELECTORS };
             let message = format!("unknown selector `{other}`");
-            lexer.cx.error("E0205", &name.span, message).suggest(other, valid.iter().copied());
+            lexer.cx.error(UnknownRole, &name.span, message).suggest(other, valid.iter().copied());
             return Err(SyntaxError);
         }
         pattern => {
@@ -624,7 +625,7 @@ fn parse_call(name: &Located<&str>, lexer: &mut Lexer<'_>) -> Parse<Selector> {
         "followers" => Selector::followers(parse_partition(lexer)?),
         other => {
             let report = lexer.cx.error(
-                "E0205",
+                UnknownRole,
                 &name.span,
                 format!("unknown selector function `{other}(…)`"),
             );
@@ -649,7 +650,8 @@ fn parse_partition(lexer: &mut Lexer<'_>) -> Parse<TopicPartition> {
 pub fn partition_named(name: &Located<&str>, cx: &FileContext) -> Option<TopicPartition> {
     let partition = name.parse().ok();
     if partition.is_none() {
-        let report = cx.error("E0117", &name.span, format!("`{}` is not a partition", name.value));
+        let report =
+            cx.error(InvalidPartition, &name.span, format!("`{}` is not a partition", name.value));
         let topic = name.trim_end_matches('-');
         let report = report.label("not a partition");
         report

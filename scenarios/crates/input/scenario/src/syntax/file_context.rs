@@ -1,9 +1,7 @@
 //! The scenario file that is being parsed: its text, the locations of its names, and the
 //! diagnostics found.
 //!
-//! The error codes are explained in [`cluster::diagnostic::codes`]: `E00` syntax, `E01` keys and
-//! values, `E02` expressions in strings, `E03` names, `E04` combinations of keys, `E05` times and
-//! expectations, `W06` scenarios that are valid but probably not what was intended.
+//! Each [`ScenarioCode`] is explained in [`cluster::diagnostic::codes`].
 
 use std::cell::RefCell;
 use std::fmt;
@@ -14,6 +12,7 @@ use std::sync::Arc;
 use cluster::diagnostic::{CallSite, Diagnostic, Severity};
 use cluster::{Version, did_you_mean};
 use machine::SortedMap;
+use report::diagnostic_code::ScenarioCode::{self, InvalidToml, OutOfRange};
 use report::not_simulated::NotSimulated;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
@@ -201,7 +200,7 @@ impl FileContext {
         let (document, errors) = DeTable::parse_recoverable(source);
         for error in errors {
             let span = error.span().unwrap_or(source.len()..source.len());
-            self.error("E0001", &span, error.message()).label("invalid TOML");
+            self.error(InvalidToml, &span, error.message()).label("invalid TOML");
         }
         document
     }
@@ -209,7 +208,7 @@ impl FileContext {
     /// Reports an error. The file cannot be used.
     pub fn error(
         &self,
-        code: &'static str,
+        code: ScenarioCode,
         span: &Span,
         message: impl Into<String>,
     ) -> DiagnosticBuilder<'_> {
@@ -232,7 +231,7 @@ impl FileContext {
     /// Reports a warning. The scenario can still be run.
     pub fn warn(
         &self,
-        code: &'static str,
+        code: ScenarioCode,
         span: &Span,
         message: impl Into<String>,
     ) -> DiagnosticBuilder<'_> {
@@ -264,7 +263,7 @@ impl FileContext {
     pub fn finish<T>(&self, read: Option<T>) -> Result<T, Vec<Diagnostic>> {
         if read.is_none() && !self.has_errors() {
             // An empty list of errors would look like success.
-            let report = self.error("E0105", &(0..0), "a value in this file is invalid");
+            let report = self.error(OutOfRange, &(0..0), "a value in this file is invalid");
             report.help("this is a bug in rehearsal: please report it and attach this file");
         }
         match read {

@@ -1,6 +1,8 @@
 //! The lexer for expressions in strings (times, selectors, conditions). Its tokens have locations
 //! in the file.
 
+use report::diagnostic_code::ScenarioCode::{self, NestedTooDeeply, UnexpectedCharacter};
+
 use crate::syntax::file_context::{FileContext, Located, Span};
 
 /// A token, and its range in the string.
@@ -36,7 +38,7 @@ pub type Parse<T> = Result<T, SyntaxError>;
 pub fn parse_text<T>(
     text: &Located<String>,
     cx: &FileContext,
-    code: &'static str,
+    code: ScenarioCode,
     read: impl FnOnce(&mut Lexer<'_>) -> Parse<T>,
 ) -> Option<T> {
     let mut lexer = Lexer::new(text, cx).ok()?;
@@ -68,7 +70,7 @@ impl<'t> Lexer<'t> {
             let length = token_length(&text.value[at..]);
             if length == 0 {
                 let span = lexer.span_of(at..at + letter.len_utf8());
-                cx.error("E0208", &span, format!("unexpected character `{letter}`")).help(
+                cx.error(UnexpectedCharacter, &span, format!("unexpected character `{letter}`")).help(
                     "an expression can only contain names, numbers, keywords such as `and`, `or` \
                      and `not`, and `( ) , - + .. < <= = != >= >`",
                 );
@@ -126,7 +128,7 @@ impl<'t> Lexer<'t> {
     }
 
     /// Consumes a name, number or keyword. Otherwise reports that `what` was expected.
-    pub fn take_word(&mut self, what: &str, code: &'static str) -> Parse<Located<&'t str>> {
+    pub fn take_word(&mut self, what: &str, code: ScenarioCode) -> Parse<Located<&'t str>> {
         let text = self.peek();
         if text == "-" || !text.starts_with(is_word_letter) {
             return Err(self.expected(what, code));
@@ -137,7 +139,7 @@ impl<'t> Lexer<'t> {
 
     /// Consumes everything up to the next parenthesis, comma or `as` as one name, including special
     /// characters.
-    pub fn take_name(&mut self, what: &str, code: &'static str) -> Parse<Located<&'t str>> {
+    pub fn take_name(&mut self, what: &str, code: ScenarioCode) -> Parse<Located<&'t str>> {
         let first = self.next;
         while !matches!(self.peek(), "" | "(" | ")" | ",")
             && (self.peek() != "as" || self.next == first)
@@ -152,7 +154,7 @@ impl<'t> Lexer<'t> {
     }
 
     /// Parses `name)`: a topic after an opening parenthesis.
-    pub fn take_topic(&mut self, code: &'static str) -> Parse<String> {
+    pub fn take_topic(&mut self, code: ScenarioCode) -> Parse<String> {
         let topic = self.take_name("a topic", code)?;
         self.cx.mention(&topic, &topic.span);
         self.expect(")", code)?;
@@ -160,7 +162,7 @@ impl<'t> Lexer<'t> {
     }
 
     /// Takes the name of a consumer group and the closing parenthesis.
-    pub fn take_group(&mut self, code: &'static str) -> Parse<String> {
+    pub fn take_group(&mut self, code: ScenarioCode) -> Parse<String> {
         let group = self.take_name("a consumer group", code)?;
         self.cx.mention(&group, &group.span);
         self.expect(")", code)?;
@@ -205,7 +207,7 @@ impl<'t> Lexer<'t> {
         if self.depth > DEPTH_MAX {
             let span = self.span_since(self.next);
             self.cx
-                .error("E0207", &span, "too many nested parentheses")
+                .error(NestedTooDeeply, &span, "too many nested parentheses")
                 .help(format!("simplify the expression to fewer than {DEPTH_MAX} levels"));
             return Err(SyntaxError);
         }
@@ -215,12 +217,12 @@ impl<'t> Lexer<'t> {
     }
 
     /// Consumes `sign`. Reports `code` if something else is next.
-    pub fn expect(&mut self, sign: &str, code: &'static str) -> Parse<()> {
+    pub fn expect(&mut self, sign: &str, code: ScenarioCode) -> Parse<()> {
         if self.take_if(sign) { Ok(()) } else { Err(self.expected(&format!("`{sign}`"), code)) }
     }
 
     /// Reports that `what` was expected here.
-    pub fn expected(&self, what: &str, code: &'static str) -> SyntaxError {
+    pub fn expected(&self, what: &str, code: ScenarioCode) -> SyntaxError {
         let label = format!("expected {what}");
         if self.peek().is_empty() {
             let end = self.text.value.len();
@@ -235,7 +237,7 @@ impl<'t> Lexer<'t> {
     }
 
     /// Reports an error if any tokens are left.
-    pub fn expect_end(&self, code: &'static str) -> Parse<()> {
+    pub fn expect_end(&self, code: ScenarioCode) -> Parse<()> {
         if self.peek().is_empty() {
             return Ok(());
         }

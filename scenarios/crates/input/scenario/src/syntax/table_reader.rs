@@ -7,6 +7,9 @@
 use std::ops::RangeInclusive;
 
 use machine::{Duration, SortedMap};
+use report::diagnostic_code::ScenarioCode::{
+    self, ExclusiveKeys, InvalidValue, MissingKey, OutOfRange, UnknownKey, WrongType,
+};
 use serde_json::{Map, Value as Json, json};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -65,7 +68,7 @@ pub fn toml_string(text: &str) -> String {
 pub fn look_up<T: Clone>(
     text: &Located<String>,
     key: &str,
-    code: &'static str,
+    code: ScenarioCode,
     words: &[(&str, T)],
     cx: &FileContext,
 ) -> Option<T> {
@@ -209,7 +212,7 @@ impl<'a> TableReader<'a> {
     /// Reports that `key` is missing.
     pub fn report_missing(&self, key: &str) -> DiagnosticBuilder<'a> {
         let message = format!("missing key `{key}` in {}", self.name);
-        self.cx.error("E0102", &self.span, message).label(format!("`{key}` is required"))
+        self.cx.error(MissingKey, &self.span, message).label(format!("`{key}` is required"))
     }
 
     /// Reports an error if both of two mutually exclusive keys are present.
@@ -221,7 +224,7 @@ impl<'a> TableReader<'a> {
     pub fn not_both_set(&self, (key, has_key): (&str, bool), (other, has_other): (&str, bool)) {
         if has_key && has_other {
             let message = format!("`{key}` and `{other}` cannot both be set in {}", self.name);
-            let report = self.cx.error("E0403", &self.key_span(other), message);
+            let report = self.cx.error(ExclusiveKeys, &self.key_span(other), message);
             report.also(&self.key_span(key), "conflicts with this key").help("remove one of them");
         }
     }
@@ -230,7 +233,7 @@ impl<'a> TableReader<'a> {
     pub fn reject_key(&self, key: &str, is_set: bool) {
         if is_set {
             self.cx.error(
-                "E0101",
+                UnknownKey,
                 &self.key_span(key),
                 format!("unknown key `{key}` in {}", self.name),
             );
@@ -272,7 +275,7 @@ impl<'a> TableReader<'a> {
         &mut self,
         key: Key,
         description: &str,
-        code: &'static str,
+        code: ScenarioCode,
         read: Grammar<T>,
     ) -> Option<Located<T>> {
         let text = self.text(key, description)?;
@@ -302,7 +305,7 @@ impl<'a> TableReader<'a> {
         description: &str,
         words: &[(&str, T)],
     ) -> Option<T> {
-        self.one_of(key, description, "E0106", words)
+        self.one_of(key, description, InvalidValue, words)
     }
 
     /// Reads one of the keywords in `words`. Reports any other value with the error `code`.
@@ -310,7 +313,7 @@ impl<'a> TableReader<'a> {
         &mut self,
         key: Key,
         description: &str,
-        code: &'static str,
+        code: ScenarioCode,
         words: &[(&str, T)],
     ) -> Option<T> {
         let value = self.value(key, description, || keywords_schema(words))?;
@@ -354,7 +357,11 @@ impl<'a> TableReader<'a> {
     /// Reports a duration of less than a millisecond.
     pub fn check_interval(&self, key: &str, interval: Duration) {
         if interval.as_millis() == 0 {
-            self.cx.error("E0105", &self.text_span(key), format!("`{key}` must be at least 1ms"));
+            self.cx.error(
+                OutOfRange,
+                &self.text_span(key),
+                format!("`{key}` must be at least 1ms"),
+            );
         }
     }
 
@@ -364,7 +371,7 @@ impl<'a> TableReader<'a> {
             max => format!(" and at most {max}"),
         };
         let message = format!("`{key}` must be at least {}{most}", range.start());
-        self.cx.error("E0105", &self.value_span(key), message)
+        self.cx.error(OutOfRange, &self.value_span(key), message)
     }
 
     /// The location of the string at `key`, without its quotes. Falls back to [`Self::value_span`]
@@ -501,7 +508,7 @@ impl<'a> TableReader<'a> {
                 continue;
             }
             let message = format!("unknown key `{}` in {}", key.get_ref(), self.name);
-            let report = self.cx.error("E0101", &key.span(), message).label("unknown key");
+            let report = self.cx.error(UnknownKey, &key.span(), message).label("unknown key");
             report.suggest(key.get_ref(), self.keys.iter().copied());
         }
     }
@@ -546,7 +553,7 @@ fn narrow<T: TryFrom<u64>>(
     let narrowed = T::try_from(number).ok();
     if narrowed.is_none() {
         let help = format!("use a value that fits in {} bits", 8 * size_of::<T>());
-        cx.error("E0105", &at.span(), format!("{what} is too large")).help(help);
+        cx.error(OutOfRange, &at.span(), format!("{what} is too large")).help(help);
     }
     narrowed
 }
@@ -616,7 +623,7 @@ fn report_wrong_type(cx: &FileContext, value: SpannedValue<'_>, what: &str, want
         DeValue::Table(_) => "a table",
     };
     let message = format!("{what} must be {wanted}");
-    cx.error("E0103", &value.span(), message).label(format!("this is {found}"));
+    cx.error(WrongType, &value.span(), message).label(format!("this is {found}"));
 }
 
 /// Reads a table of settings. TOML parses `min.insync.replicas` as nested tables, so the keys are
@@ -649,7 +656,8 @@ pub fn settings(
             if let Some(text) = text {
                 if text.contains(char::is_control) {
                     let message = format!("`{}` contains a line break or control character", *name);
-                    cx.error("E0105", &value.span(), message).help("write the value on one line");
+                    cx.error(OutOfRange, &value.span(), message)
+                        .help("write the value on one line");
                 }
                 settings.insert(name.value, Located { value: text, span: name.span });
             }

@@ -7,13 +7,16 @@ use std::fmt;
 use std::ops::{Add, RangeInclusive, Sub};
 
 use machine::Duration;
+use report::diagnostic_code::ScenarioCode::{
+    self, InvalidDuration, InvalidTime, ReversedDurations,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::syntax::file_context::{FileContext, Located, Span};
 use crate::syntax::lexer::{Lexer, Parse, SyntaxError};
 
 /// The error code for invalid times and windows. Invalid durations have a separate code.
-pub const CODE: &str = "E0204";
+pub const CODE: ScenarioCode = InvalidTime;
 
 /// The longest duration: a century, so that sums of times cannot overflow.
 const MICROS_MAX: u64 = 100 * 365 * 86_400 * 1_000_000;
@@ -166,7 +169,7 @@ impl DurationRange {
     pub(crate) fn check(self, span: &Span, cx: &FileContext) {
         if self.min.zip(self.max).is_some_and(|(min, max)| min > max) {
             let message = "the minimum duration is greater than the maximum";
-            cx.error("E0507", span, message)
+            cx.error(ReversedDurations, span, message)
                 .label("reversed range")
                 .help("write the shorter duration first, as in `2s..5s`");
         }
@@ -258,7 +261,7 @@ fn duration_named(word: &Located<&str>, cx: &FileContext) -> Parse<Duration> {
 }
 
 fn report_bad_duration(written: &str, span: &Span, cx: &FileContext) {
-    let report = cx.error("E0104", span, format!("`{written}` is not a duration"));
+    let report = cx.error(InvalidDuration, span, format!("`{written}` is not a duration"));
     let report = report.label("not a duration");
     report.help(
         "write a number directly followed by a unit (`us`, `ms`, `s`, `m` or `h`), as in `1500ms`",

@@ -3,6 +3,7 @@
 //! The seed decides which of these kinds are used at all, how often, and when.
 
 use machine::Duration;
+use report::diagnostic_code::ScenarioCode::InvalidValue;
 
 use crate::expression::selector::{self, Selector};
 use crate::syntax::keys::Keys;
@@ -236,7 +237,7 @@ fn read_faults(fields: &mut TableReader<'_>, key: &'static str, about: &str) -> 
         match ChaosFault::ALL.into_iter().find(|(keyword, _)| *keyword == word.value) {
             Some((_, fault)) => faults.push(fault),
             None => {
-                cx.error("E0106", &word.span, format!("unknown fault kind `{}`", word.value))
+                cx.error(InvalidValue, &word.span, format!("unknown fault kind `{}`", word.value))
                     .suggest(&word, ChaosFault::ALL.map(|(keyword, _)| keyword));
             }
         }

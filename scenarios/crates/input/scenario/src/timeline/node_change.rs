@@ -8,6 +8,7 @@ use cluster::{Broker, Cluster, Origin, Property, Version, ZooKeeper, is_node_spe
 use kafka_wire::release::KafkaRelease;
 use locales::{Message, message, verbatim};
 use machine::SortedMap;
+use report::diagnostic_code::ScenarioCode::{UnknownConfig, UnsupportedVersion};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -245,7 +246,7 @@ pub(crate) fn check_release(
 ) {
     let releases = KafkaRelease::all().filter(|release| is_possible(release));
     let names: Vec<_> = releases.map(|release| (release.name(), ())).collect();
-    look_up(&fields.locate(key, name.to_owned()), key, "E0107", &names, fields.cx);
+    look_up(&fields.locate(key, name.to_owned()), key, UnsupportedVersion, &names, fields.cx);
 }
 
 /// Whether a new value for this setting leaves a node's identity and its quorum as they are.
@@ -268,15 +269,15 @@ fn check_setting(key: &str, value: Option<&str>, span: &Span, cx: &FileContext) 
         if value.is_some_and(|version| {
             ProtocolVersion::parse(version).and_then(ProtocolVersion::release).is_none()
         }) {
-            cx.error("E0108", span, message).help("use version 2.8 or later");
+            cx.error(UnknownConfig, span, message).help("use version 2.8 or later");
         }
     } else if !is_changeable(key) {
-        cx.error("E0108", span, message).help(
+        cx.error(UnknownConfig, span, message).help(
             "a node's id, rack, listeners and directories are fixed; remove this key, or use \
                  `mode` to migrate the node",
         );
     } else if is_broker_key(key) && key.split('.').any(|word| matches!(word, "ssl" | "sasl")) {
-        cx.error("E0108", span, message)
+        cx.error(UnknownConfig, span, message)
             .help("no engine uses TLS or SASL; remove this key to test only the restart");
     }
 }

@@ -5,6 +5,7 @@ use kafka_proxy::frames::{APIS_WITH_TOPICS, QUORUM_APIS};
 use kafka_proxy::{Moment, RequestFault, RequestPattern, errors};
 use kafka_wire::{Api, error};
 use machine::{Duration, Instant};
+use report::diagnostic_code::ScenarioCode::{InvalidValue, UnknownKey};
 
 use crate::syntax::file_context::Located;
 use crate::syntax::limits;
@@ -98,7 +99,8 @@ pub fn read(fields: &mut TableReader<'_>, moment: Moment) -> Option<Located<Requ
     // Return only after all keys are read, so that the errors in each are reported.
     let name = name?;
     let Some(api) = RequestApi::all().find(|api| api.name() == name.as_str()) else {
-        let report = cx.error("E0106", &name.span, format!("unknown Kafka API `{}`", name.value));
+        let report =
+            cx.error(InvalidValue, &name.span, format!("unknown Kafka API `{}`", name.value));
         report.suggest(&name, RequestApi::all().map(RequestApi::name));
         return None;
     };
@@ -124,7 +126,7 @@ pub fn check(request: &RequestEntry, fields: &TableReader<'_>) {
         && !APIS_WITH_TOPICS.map(RequestApi::Kafka).contains(&request.api)
     {
         let message = format!("{} requests cannot be filtered by topic", request.api.name());
-        fields.cx.error("E0101", &fields.text_span("topic"), message).help("remove `topic`");
+        fields.cx.error(UnknownKey, &fields.text_span("topic"), message).help("remove `topic`");
     }
 }
 
@@ -168,7 +170,7 @@ pub fn report_delay(fields: &TableReader<'_>) {
     let message = "`after` cannot be used with a request fault, which applies immediately";
     fields
         .cx
-        .error("E0101", &fields.key_span("after"), message)
+        .error(UnknownKey, &fields.key_span("after"), message)
         .help("remove `after`, and use `starting` or `nth` to match a later request");
 }
 
@@ -190,7 +192,7 @@ pub fn error_code(
         } else {
             format!("expected one of {}", names.join(", "))
         };
-        fields.cx.error("E0106", &name.span, message).help(help);
+        fields.cx.error(InvalidValue, &name.span, message).help(help);
     }
     found
 }

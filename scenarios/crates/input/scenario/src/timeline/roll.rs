@@ -2,6 +2,7 @@
 //! parameters: choose a node, wait for a gate, stop the node, start it, and wait again.
 
 use machine::Duration;
+use report::diagnostic_code::ScenarioCode::InvalidValue;
 use serde::{Deserialize, Serialize};
 
 use crate::syntax::keys::{Key, Keys};
@@ -199,9 +200,9 @@ fn time_limit(key: Key<'_, '_>, limit: &mut Option<Duration>, default: Option<Du
 /// Checks a roll that was not read from a file.
 pub(crate) fn check(roll: &Roll, fields: &TableReader<'_>) {
     let tools = TOOLS.map(|tool| (tool, ()));
-    look_up(&fields.locate("by", roll.tool.clone()), "by", "E0106", &tools, fields.cx);
+    look_up(&fields.locate("by", roll.tool.clone()), "by", InvalidValue, &tools, fields.cx);
     let wait_for = fields.locate("wait-for", keyword_of(&GATES, &roll.wait_for).to_owned());
-    look_up(&wait_for, "wait-for", "E0106", WAITS, fields.cx);
+    look_up(&wait_for, "wait-for", InvalidValue, WAITS, fields.cx);
 }
 
 pub(crate) fn write(roll: &Roll, table: &mut Table) {

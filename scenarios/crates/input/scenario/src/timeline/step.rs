@@ -5,6 +5,9 @@ use std::ops::Range;
 use kafka_proxy::{Moment, RequestFault};
 use kafka_wire::error;
 use machine::{Duration, Instant};
+use report::diagnostic_code::ScenarioCode::{
+    CannotBeUndone, InvalidValue, NoTrigger, OutOfRange, TwoTriggers, UnknownKey,
+};
 use serde_json::Value as Json;
 
 use crate::expression::condition::{self, StatedCondition};
@@ -202,14 +205,14 @@ pub(crate) fn check(step: &StepEntry, fields: &TableReader<'_>) {
 
 fn report_no_undo(fields: &TableReader<'_>) {
     let message = "`for` cannot be used with an action that cannot be undone";
-    let report = fields.cx.error("E0404", &fields.value_span("for"), message);
+    let report = fields.cx.error(CannotBeUndone, &fields.value_span("for"), message);
     report.also(&fields.value_span("do"), "cannot be undone").help("remove `for`");
 }
 
 /// Checks the period of a repeated step. Returns `None` if an error was reported.
 fn check_period(period: &Located<Duration>, fields: &TableReader<'_>) -> Option<()> {
     if period.value < Duration::from_millis(1) {
-        fields.cx.error("E0105", &period.span, "`every` must be at least 1ms");
+        fields.cx.error(OutOfRange, &period.span, "`every` must be at least 1ms");
         return None;
     }
     Some(())
@@ -265,7 +268,7 @@ pub(crate) fn trigger_key(
     let keys = ["at", "every", "when", "on", "request", "response"];
     let mut written = keys.into_iter().filter(|key| has(key));
     let Some(first) = written.next() else {
-        let report = fields.cx.error("E0401", &fields.span, "this step has no trigger");
+        let report = fields.cx.error(NoTrigger, &fields.span, "this step has no trigger");
         let report = report.label("missing `at`, `every`, `when`, `on`, `request` or `response`");
         report.help(
             "add a trigger, such as `at = \"10s\"`, `every = \"10s\"` or `when = \"not \
@@ -277,7 +280,7 @@ pub(crate) fn trigger_key(
     if let Some(second) = written.next() {
         let message =
             format!("a step can only have one trigger, but this step has `{first}` and `{second}`");
-        let report = fields.cx.error("E0405", &fields.key_span(second), message);
+        let report = fields.cx.error(TwoTriggers, &fields.key_span(second), message);
         let report = report.label("second trigger").also(&fields.key_span(first), "first trigger");
         report.help("remove one of them; use `starting` to set the first time of a repeated step");
         return None;
@@ -295,7 +298,7 @@ pub(crate) fn trigger_key(
             let message = format!("`{key}` cannot be used with the trigger `{first}`");
             fields
                 .cx
-                .error("E0101", &fields.key_span(key), message)
+                .error(UnknownKey, &fields.key_span(key), message)
                 .help(format!("remove `{key}`"));
         }
     }
@@ -375,7 +378,7 @@ fn fixed_start(
         let message = format!("with `{key}`, `starting` must be an absolute time");
         fields
             .cx
-            .error("E0405", &point.span, message)
+            .error(TwoTriggers, &point.span, message)
             .help("use a time since the start of the run, such as `starting = \"10s\"`");
         return None;
     }
@@ -387,7 +390,7 @@ fn known_point(name: Located<String>, fields: &TableReader<'_>) -> Option<Locate
         return Some(name);
     }
     let message = format!("unknown coverage point `{}`", name.value);
-    fields.cx.error("E0106", &name.span, message).suggest(&name, COVERAGE_POINTS);
+    fields.cx.error(InvalidValue, &name.span, message).suggest(&name, COVERAGE_POINTS);
     None
 }
 

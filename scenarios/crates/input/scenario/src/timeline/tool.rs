@@ -1,5 +1,6 @@
 //! The step `run-tool`, which runs one of Apache's command-line tools on the Apache engine.
 
+use report::diagnostic_code::ScenarioCode::InvalidValue;
 use serde::{Deserialize, Serialize};
 
 use crate::clients::java::{JavaProgram, invocation_keys};
@@ -136,5 +137,5 @@ pub(crate) fn write(tool: &Tool, table: &mut Table) {
 
 /// Checks a tool that was not read from a file.
 pub(crate) fn check(tool: &Tool, fields: &TableReader<'_>) {
-    look_up(&fields.locate("tool", tool.name.clone()), "tool", "E0106", TOOLS, fields.cx);
+    look_up(&fields.locate("tool", tool.name.clone()), "tool", InvalidValue, TOOLS, fields.cx);
 }

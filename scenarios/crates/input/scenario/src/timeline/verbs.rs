@@ -4,6 +4,7 @@
 use broker::zk::zookeeper_shell::ShellCommand;
 use cluster::LogDirs;
 use machine::{Duration, JvmFault};
+use report::diagnostic_code::ScenarioCode::{InvalidValue, MaxBelowMin, OutOfRange, UnknownAction};
 use serde_json::json;
 use toml::de::DeTable;
 
@@ -809,7 +810,7 @@ pub(crate) fn read(
     fields.require("do", "add an action, such as `do = \"kill\"`");
     let words: Vec<_> = VERBS.iter().map(|verb| (verb.name, verb)).collect();
     let description = "The action: a fault, the end of a fault, or an admin command";
-    let Some(verb) = fields.one_of("do", description, "E0402", &words) else {
+    let Some(verb) = fields.one_of("do", description, UnknownAction, &words) else {
         fields.ignore_others();
         return None;
     };
@@ -906,7 +907,7 @@ pub(crate) fn check(action: &Action, fields: &TableReader<'_>) {
         ActionKind::ZooKeeperShell(
             ShellCommand::Delete { path } | ShellCommand::Set { path, .. },
         ) => {
-            look_up(&fields.locate("path", path.clone()), "path", "E0106", &ZNODES, cx);
+            look_up(&fields.locate("path", path.clone()), "path", InvalidValue, &ZNODES, cx);
         }
         ActionKind::Latency { bounds: Some((min, max)) }
         | ActionKind::Disk(DiskAction::SyncLatency { bounds: Some((min, max)) }) => {
@@ -936,7 +937,7 @@ pub(crate) fn check(action: &Action, fields: &TableReader<'_>) {
 fn check_bounds(min: &Located<Duration>, max: &Located<Duration>, cx: &FileContext) -> Option<()> {
     if min.value > max.value {
         let message = format!("`max` ({}) is less than `min` ({})", max.value, min.value);
-        cx.error("E0113", &max.span, message)
+        cx.error(MaxBelowMin, &max.span, message)
             .also(&min.span, "`min` is set here")
             .help("swap the two values");
         return None;
@@ -946,18 +947,18 @@ fn check_bounds(min: &Located<Duration>, max: &Located<Duration>, cx: &FileConte
 
 fn check_disk_latency(latency: &Located<Duration>, cx: &FileContext) {
     if latency.value == Duration::ZERO {
-        cx.error("E0105", &latency.span, "`latency` must be greater than zero");
+        cx.error(OutOfRange, &latency.span, "`latency` must be greater than zero");
     }
 }
 
 fn report_zero_interval(span: &Span, cx: &FileContext) {
-    cx.error("E0105", span, "the interval between batches must be greater than zero")
+    cx.error(OutOfRange, span, "the interval between batches must be greater than zero")
         .help("to stop a producer, use `do = \"stop\"`");
 }
 
 fn check_drift(ppm: i128, span: &Span, cx: &FileContext) {
     if ppm.abs() > DRIFT_MAX {
-        cx.error("E0105", span, "`ppm` must be between -999999 and 999999");
+        cx.error(OutOfRange, span, "`ppm` must be between -999999 and 999999");
     }
 }
 

@@ -1,10 +1,10 @@
 //! Tests of diagnostics. Each section of `mistakes.txt` contains an invalid scenario and the
 //! expected diagnostics. Each diagnostic code has an incorrect example, which must trigger it, and
 //! a corrected example, which must be valid.
-use std::path::Path;
 
 use cluster::diagnostic::codes::{Rule, all_rules};
 use machine::SortedSet;
+use report::diagnostic_code::DiagnosticCode;
 use scenario::{Diagnostic, Span, parse, render};
 
 use super::assert_file;
@@ -123,7 +123,7 @@ pub fn complete_scenario(example: &str) -> String {
 
 /// The rules behind all of the scenario language's diagnostic codes.
 pub fn scenario_rules() -> impl Iterator<Item = Rule> {
-    all_rules().filter(|rule| rule.code.starts_with(['E', 'W']))
+    all_rules().filter(|rule| matches!(rule.code, DiagnosticCode::Scenario(_)))
 }
 
 #[test]
@@ -145,57 +145,4 @@ fn wrong_examples_trigger_their_rule_and_right_examples_are_valid() {
         }
     }
     assert!(wrong.is_empty(), "{wrong}");
-}
-
-/// Quoted strings that look like an error code: a letter followed by digits.
-fn codes_in(text: &str) -> impl Iterator<Item = &str> {
-    text.split('"').filter(|word| {
-        let digits = word.get(1..).unwrap_or_default();
-        word.starts_with(['E', 'W', 'Y', 'N', 'Z', 'K', 'V', 'F'])
-            && matches!((word.as_bytes()[0], digits.len()), (b'E' | b'W', 4) | (b'F'..=b'Z', 2))
-            && digits.bytes().all(|digit| digit.is_ascii_digit())
-    })
-}
-
-#[test]
-fn every_diagnostic_code_is_documented_and_every_scenario_rule_is_used() {
-    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let known: SortedSet<_> = all_rules().map(|rule| rule.code).collect();
-    let mut used = SortedSet::new();
-    let mut directories = [
-        "input/cluster",
-        "input/import",
-        "input/scenario",
-        "evaluation/history",
-        "evaluation/invariants",
-        "execution/runner",
-        "analysis/explore",
-        "analysis/inspect",
-        "analysis/what-if",
-        "analysis/operations",
-        "analysis/lessons",
-        "frontends/web",
-        "frontends/rehearsal",
-    ]
-    .map(|name| crates.join(name).join("src"))
-    .to_vec();
-    while let Some(directory) = directories.pop() {
-        for entry in directory.read_dir().expect("the source directory exists") {
-            let path = entry.expect("the directory entry is readable").path();
-            if path.is_dir() {
-                directories.push(path);
-            } else if path.extension().is_some_and(|ending| ending == "rs")
-                && !path.ends_with("tests.rs")
-            {
-                let text = std::fs::read_to_string(&path).expect("a source is text");
-                let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
-                for code in codes_in(&code.collect::<String>()) {
-                    assert!(known.contains(code), "{}: {code} is not explained", path.display());
-                    used.insert(code.to_owned());
-                }
-            }
-        }
-    }
-    let unused: Vec<_> = scenario_rules().filter(|rule| !used.contains(rule.code)).collect();
-    assert!(unused.is_empty(), "nothing reports {unused:?}");
 }

@@ -36,7 +36,7 @@ fn the_schema_rejects_the_wrong_examples_of_structural_rules() {
     for rule in scenario_rules() {
         let right = complete_scenario(rule.right);
         assert_eq!(errors(&right), Vec::<String>::new(), "{}", rule.code);
-        if structural.contains(&rule.code) {
+        if structural.contains(&rule.code.as_str()) {
             assert!(!errors(&complete_scenario(rule.wrong)).is_empty(), "{}", rule.code);
         }
     }

@@ -1,6 +1,8 @@
 //! Finds conditions that are always false (W0601) or always true (W0602), based only on the numbers
 //! of nodes and replicas.
 
+use report::diagnostic_code::ScenarioCode::{AlwaysMet, NeverTrue};
+
 use super::LintContext;
 use super::selector_bounds::Bounds;
 use crate::expression::condition::{
@@ -61,19 +63,19 @@ fn warn_if_constant(stated: &StatedCondition, purpose: ConditionUse, lint: &Lint
     let (code, message) = match (result.truth, purpose) {
         (Unknown, _) | (AlwaysTrue, Trigger) => return,
         (AlwaysFalse, Expected) => {
-            ("W0601", "this condition is never true, so every run will fail")
+            (NeverTrue, "this condition is never true, so every run will fail")
         }
         (AlwaysFalse, Trigger) => {
-            ("W0601", "this condition is never true, so the step will never run")
+            (NeverTrue, "this condition is never true, so the step will never run")
         }
         (AlwaysTrue, ExpectedNever) => {
-            ("W0601", "this condition is always true, so every run will fail")
+            (NeverTrue, "this condition is always true, so every run will fail")
         }
         (AlwaysTrue, Expected) => {
-            ("W0602", "this condition is always true, so the expectation checks nothing")
+            (AlwaysMet, "this condition is always true, so the expectation checks nothing")
         }
         (AlwaysFalse, ExpectedNever) => {
-            ("W0602", "this condition is never true, so the expectation checks nothing")
+            (AlwaysMet, "this condition is never true, so the expectation checks nothing")
         }
     };
 

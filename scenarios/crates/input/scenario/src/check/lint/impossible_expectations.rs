@@ -3,6 +3,9 @@
 //! `min.insync.replicas` exceeds the replication factor (W0608).
 
 use broker::mechanism::HighWatermarkUnderMinIsr;
+use report::diagnostic_code::ScenarioCode::{
+    MinIsrAboveReplicas, TopicCreatedTooLate, UnknownCoveragePoint,
+};
 
 use super::LintContext;
 use crate::check::references::{Owner, ReferenceKind};
@@ -20,7 +23,7 @@ pub(super) fn check(lint: &LintContext<'_>) {
             && !COVERAGE_POINTS.contains(&reference.name.as_str())
         {
             let report = lint.cx.warn(
-                "W0607",
+                UnknownCoveragePoint,
                 &reference.span,
                 format!("unknown coverage point `{}`", reference.name),
             );
@@ -46,7 +49,8 @@ fn check_topics_not_yet_created(lint: &LintContext<'_>) {
             };
             if let Some(first) = creation_after(topic, end.latest, lint) {
                 let message = format!("this window ends before topic `{topic}` is created");
-                let report = lint.cx.warn("W0606", &window.span, message).label("too early");
+                let report =
+                    lint.cx.warn(TopicCreatedTooLate, &window.span, message).label("too early");
                 report
                     .also(&mention.span, "topic used here")
                     .also(&first.span, "created here")
@@ -114,8 +118,10 @@ fn check_min_insync(lint: &LintContext<'_>) {
         let message = format!(
             "min.insync.replicas ({needed}) exceeds the replication factor ({factor}): {effect}"
         );
-        let report =
-            lint.cx.warn("W0608", span, message).label(format!("replication factor {factor}"));
+        let report = lint
+            .cx
+            .warn(MinIsrAboveReplicas, span, message)
+            .label(format!("replication factor {factor}"));
         let report = report.help("raise `replication-factor`, or lower min.insync.replicas");
         if of_topic.is_none()
             && let Some(default) = default

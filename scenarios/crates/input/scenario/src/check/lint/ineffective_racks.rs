@@ -1,6 +1,7 @@
 //! Finds consumers whose `client.rack` has no effect.
 
 use broker::config::has_broker_key;
+use report::diagnostic_code::ScenarioCode::IneffectiveRack;
 
 use super::LintContext;
 use crate::clients::client::ClientWorkload;
@@ -27,7 +28,7 @@ pub(super) fn check(lint: &LintContext<'_>) {
             continue;
         };
         lint.cx.warn(
-            "W0612",
+            IneffectiveRack,
             &client.id.span,
             format!("`rack` has no effect, and this consumer fetches from leaders: {why}"),
         );

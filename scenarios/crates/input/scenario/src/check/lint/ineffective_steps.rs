@@ -2,6 +2,10 @@
 //! victims of a later step (W0604), or create a topic that Kafka rejects (W0605). Also finds
 //! settings that have no effect (W0610).
 
+use report::diagnostic_code::ScenarioCode::{
+    IgnoredInMode, NothingToUndo, TopicNotCreated, VictimsOfLaterStep,
+};
+
 use super::LintContext;
 use crate::check::references::{NameReference, Owner, ReferenceKind};
 use crate::cluster::section::{ServerLists, ServerSource};
@@ -22,7 +26,7 @@ pub(super) fn check(lint: &LintContext<'_>) {
         let mode = if lint.cluster.is_kraft() { "KRaft" } else { "ZooKeeper" };
         let message = format!("this value of `{key}` has no effect in {mode} mode");
         let span = lint.scenario.source.mentions.get(key).and_then(|spans| spans.first());
-        lint.cx.warn("W0610", span.unwrap_or(&NOWHERE), message).label("ignored");
+        lint.cx.warn(IgnoredInMode, span.unwrap_or(&NOWHERE), message).label("ignored");
     }
 }
 
@@ -88,8 +92,10 @@ impl LintContext<'_> {
                 } else {
                     "this step targets the nodes of a step that has not run yet"
                 };
-                let report =
-                    self.cx.warn("W0604", &mention.span, message).label("selects no nodes yet");
+                let report = self
+                    .cx
+                    .warn(VictimsOfLaterStep, &mention.span, message)
+                    .label("selects no nodes yet");
                 let report = report.also(&other.span, "this step runs later");
                 report.help("reorder the steps, or name the nodes directly");
                 found = true;
@@ -132,7 +138,7 @@ impl LintContext<'_> {
             "step `{}` has no effect, because none of its targets was {what} earlier",
             step.id.value
         );
-        let report = self.cx.warn("W0603", self.target_span(step), message);
+        let report = self.cx.warn(NothingToUndo, self.target_span(step), message);
         let report = report
             .label(format!("not {what} by an earlier step"))
             .help("correct the step's nodes or time, or remove the step");
@@ -193,8 +199,10 @@ fn check_topics(lint: &LintContext<'_>) {
                  ({brokers})",
                 topic.name
             );
-            let report =
-                lint.cx.warn("W0605", &step.span, message).label("Kafka will reject this topic");
+            let report = lint
+                .cx
+                .warn(TopicNotCreated, &step.span, message)
+                .label("Kafka will reject this topic");
             report.help("lower `replication-factor`, or expect the failure with `expect-exit = 1`");
         }
     }

@@ -12,6 +12,7 @@ mod selector_bounds;
 
 use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
+use report::diagnostic_code::ScenarioCode::UnsimulatedFeature;
 use report::not_simulated::NotSimulated;
 
 use crate::Scenario;
@@ -46,7 +47,11 @@ impl Scenario {
     pub fn not_simulated_warnings(&self, cluster: &Cluster) -> Vec<Diagnostic> {
         self.with_lint_context(cluster, |lint| {
             for gap in not_simulated::find(lint) {
-                lint.cx.warn("W0611", &gap.span, format!("not simulated: {}", gap.value));
+                lint.cx.warn(
+                    UnsimulatedFeature,
+                    &gap.span,
+                    format!("not simulated: {}", gap.value),
+                );
             }
             lint.cx.take_sorted()
         })
