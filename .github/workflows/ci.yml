@@ -37,6 +37,9 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
+        with:
+          # tests/lint/run compares its list of exempt files with the earlier versions.
+          fetch-depth: 0
       - uses: actions/setup-node@v4
         with:
           node-version: 22
