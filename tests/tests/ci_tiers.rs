@@ -1,6 +1,7 @@
 //! Every test suite belongs to a tier of `.ci/run`. The suites are found in the repository, so a
 //! new one fails these tests until a step runs it.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use tests::root;
@@ -14,27 +15,54 @@ const APACHE_TOOLS: [&str; 2] = ["divergence", "fingerprints"];
 const XTASK_TOOLS: [&str; 6] =
     ["command", "coverage", "real_kafka", "record", "record_metrics", "up_beside_kafka"];
 
-/// The commands of all steps, without comments.
+/// Splits shell code into words. A line break is a word too, so that a suite can rule out further
+/// arguments.
+fn words(code: &str) -> Vec<&str> {
+    let mut words = Vec::new();
+    for line in code.split_inclusive('\n') {
+        words.extend(line.split([' ', '\n', '(', ')', ';', '=']).filter(|word| !word.is_empty()));
+        if line.ends_with('\n') {
+            words.push("\n");
+        }
+    }
+    words
+}
+
+/// The commands of all steps, without comments, and with their local arrays expanded.
 fn step_commands() -> String {
     let mut commands = String::new();
+    let mut arrays = BTreeMap::new();
     let mut is_in_step = false;
     for line in read(&root().join(".ci/run")).lines() {
+        let declaration = line.trim().strip_prefix("local ").and_then(|rest| rest.split_once("=("));
         if !line.is_empty() && !line.starts_with(' ') {
             is_in_step =
                 ["merge_", "nightly_", "full_suite"].iter().any(|name| line.starts_with(name));
+            arrays.clear();
+        } else if let Some((name, elements)) = declaration {
+            arrays.insert(format!("\"${{{name}[@]}}\""), elements.trim_end_matches(')').to_owned());
         } else if is_in_step && !line.trim().starts_with('#') {
-            commands += line;
+            let mut command = line.replace("$root/", "");
+            for (reference, elements) in &arrays {
+                command = command.replace(reference, elements);
+            }
+            commands += &command;
             commands.push('\n');
         }
     }
     commands
 }
 
-fn assert_in_a_tier(suites: Vec<String>) {
+/// A suite is given as the words that a command must contain, next to each other.
+fn assert_in_a_tier(mut suites: Vec<String>) {
     assert!(!suites.is_empty());
     let commands = step_commands();
-    let missing: Vec<_> = suites.iter().filter(|suite| !commands.contains(*suite)).collect();
-    assert!(missing.is_empty(), "no step of .ci/run contains {missing:#?}");
+    let commands = words(&commands);
+    suites.retain(|suite| {
+        let suite = words(suite);
+        !commands.windows(suite.len()).any(|command| command == suite)
+    });
+    assert!(suites.is_empty(), "no step of .ci/run contains {suites:#?}");
 }
 
 fn manifest(path: &Path) -> toml::Table {
