@@ -87,6 +87,12 @@ pub trait Disk {
     fn remove_dir(&mut self, _path: &str) -> Result<(), DiskError> {
         Err(DiskError::Io)
     }
+    /// Announces that the records from `offset` to the end of a file are about to be discarded,
+    /// although no one asked to delete them. A disk that holds a user's data saves a copy outside
+    /// the node's directories. Never blocks.
+    fn back_up(&mut self, _path: &str, _offset: u64) -> Result<(), DiskError> {
+        Ok(())
+    }
     /// The current contents of a simulated disk, or `None` for any other disk.
     fn contents(&self) -> Option<&dyn DiskContents> {
         None

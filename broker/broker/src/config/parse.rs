@@ -644,6 +644,7 @@ impl BrokerProperties {
             catch_up_time: Duration::ZERO,
             stop_time: Duration::ZERO,
             replaces_registration: false,
+            keeps_last_in_sync_replica: false,
             applies_record_configs: false,
             old_bytes: Default::default(),
             is_first_process: true,

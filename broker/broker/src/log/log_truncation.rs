@@ -76,6 +76,7 @@ impl Log {
     /// Returns the new log end offset.
     fn delete_last_segment(&mut self, cx: &mut BrokerContext<'_>) -> Result<Offset, DiskError> {
         let path = self.active_segment().path.clone();
+        ignore_not_found(cx.disk().back_up(&path, 0))?;
         ignore_not_found(cx.disk().rename(&path, &format!("{path}{DELETED_FILE_SUFFIX}")))?;
         let last = self.segments.pop_back().expect("a log always has a segment");
         self.delete_segment_files(&last, cx);
@@ -99,6 +100,7 @@ impl Log {
             size => active.max_timestamp_before(end, size, cx).map_err(to_disk_error)?,
         };
         if size < active.size {
+            cx.disk().back_up(&active.path, size)?;
             cx.disk().truncate(&active.path, size)?;
         }
         let now = cx.wall_time().as_millis();
@@ -121,6 +123,7 @@ impl Log {
         let segment = LogSegment::with_jitter(&self.dir, at, &self.config, cx);
         segment.create_files(cx)?;
         let path = &only.path;
+        ignore_not_found(cx.disk().back_up(path, 0))?;
         ignore_not_found(cx.disk().rename(path, &format!("{path}{DELETED_FILE_SUFFIX}")))?;
         for old in std::mem::replace(&mut self.segments, VecDeque::from([segment])) {
             self.delete_segment_files(&old, cx);

@@ -71,6 +71,14 @@ pub fn alter_reassignments(
                 }
             });
             match validate_target(&controller.context, &name, partition.replicas) {
+                Ok(target)
+                    if controller.config.keeps_last_in_sync_replica
+                        && deletes_whole_isr(&controller.context, &name, &target) =>
+                {
+                    let message = "This would delete all in-sync replicas of the partition.";
+                    result.error_code = error::INVALID_REPLICA_ASSIGNMENT;
+                    result.error_message = Some(StrBytes::from_static_str(message));
+                }
                 Ok(target) => {
                     accepted.insert(name, (target, response.responses.len(), results.len()));
                 }
@@ -136,6 +144,19 @@ fn validate_target(
         return Ok(target);
     };
     Err((error::INVALID_REPLICA_ASSIGNMENT, message))
+}
+
+/// Whether every in-sync replica was added by an ongoing reassignment, and is not in `target`.
+fn deletes_whole_isr(
+    context: &ControllerContext,
+    name: &TopicPartition,
+    target: &[BrokerId],
+) -> bool {
+    let origin = origin_replicas(context, name);
+    let leadership = context.partitions[name].leadership.as_ref();
+    leadership.is_some_and(|leadership| {
+        !leadership.state.isr.iter().any(|id| origin.contains(id) || target.contains(id))
+    })
 }
 
 /// `processListPartitionReassignments`
