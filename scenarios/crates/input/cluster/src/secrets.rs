@@ -133,6 +133,11 @@ pub fn find_secrets_in_script(script: &str) -> Vec<Range<usize>> {
     secret_ranges(script, Syntax::Shell)
 }
 
+/// Like [`find_secrets`], but for a file in any format.
+pub fn find_secrets_in_file(text: &str) -> Vec<Range<usize>> {
+    secret_ranges(text, Syntax::File)
+}
+
 /// Whether a line of a file, other than a comment, names a secret or may have credentials in a URL.
 pub fn mentions_secret(text: &str) -> bool {
     text.lines().filter(|line| !line.trim_start().starts_with('#')).any(|line| {
@@ -146,7 +151,7 @@ pub fn mentions_secret(text: &str) -> bool {
 
 /// Masks the secrets in a file while preserving all offsets.
 pub fn mask_source(text: &str) -> String {
-    mask(text, &secret_ranges(text, Syntax::File), |secret| {
+    mask(text, &find_secrets_in_file(text), |secret| {
         let stars = secret.len().min(MASK.len());
         format!("{}{}", &MASK[..stars], " ".repeat(secret.len() - stars))
     })
