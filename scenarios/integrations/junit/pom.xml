@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>rehearsal</groupId>
   <artifactId>rehearsal-junit</artifactId>
-  <version>0.2.0</version>
+  <version>0.3.0</version>
   <properties>
     <maven.compiler.source>17</maven.compiler.source>
     <maven.compiler.target>17</maven.compiler.target>
