@@ -265,7 +265,7 @@ fn the_founding_reports_fit_a_terminal() {
 
 #[test]
 fn the_named_invariant_groups_exist() {
-    let all: Vec<_> = runner::invariant_list::invariants().map(|one| one.name).collect();
+    let all: Vec<_> = runner::invariant_list::invariants().map(|one| one.id).collect();
     for name in render::text::INVARIANT_GROUPS.iter().flat_map(|(_, members)| *members) {
         assert!(all.contains(name), "{name}");
     }

@@ -77,9 +77,9 @@ fn random_faults_do_not_target_members_that_were_never_added() {
 #[test]
 fn every_invariant_has_a_failing_scenario() {
     let failing = corpus("failing");
-    let invariants = invariant_list::invariants().map(|invariant| invariant.name);
+    let invariants = invariant_list::invariants().map(|invariant| invariant.id);
     let has_scenario = |name: &str| failing.iter().any(|path| invariant_named(stem(path)) == name);
-    let missing: Vec<_> = invariants.filter(|name| !has_scenario(name)).collect();
+    let missing: Vec<_> = invariants.filter(|name| !has_scenario(name.as_str())).collect();
     assert!(missing.is_empty(), "{missing:?}");
 }
 

@@ -127,7 +127,7 @@ fn an_acknowledgement_counts_although_its_replica_was_deleted_meanwhile() {
         let back = moved.replace("[3]", "[1]");
         let moved_back = source.replace(moved, &format!("{moved} }}, {{ at = '58s', {back}"));
         let run = run_source(&moved_back, "moved back", 2);
-        let violated = Vec::from_iter(run.violations.iter().map(|found| &found.invariant));
+        let violated = Vec::from_iter(run.violations.iter().map(|found| found.invariant));
         assert_eq!(violated, ["committed-record-lost", "data-loss"]);
     }
 }

@@ -10,7 +10,7 @@ use tests::{assert_generated, corpus, invariant_named, stem};
 
 #[test]
 fn invariant_names_are_unique() {
-    let names: BTreeSet<_> = invariant_list::all().map(|invariant| invariant.name).collect();
+    let names: BTreeSet<_> = invariant_list::all().map(|invariant| invariant.id).collect();
     assert_eq!(names.len(), invariant_list::all().count());
 }
 
@@ -37,7 +37,7 @@ fn the_reference_lists_every_invariant() {
         page += &format!("| `{}` | {} |\n", reason.name(), reason.text());
     }
     for invariant in invariant_list::all() {
-        page += &format!("\n## {}\n\n", invariant.name);
+        page += &format!("\n## {}\n\n", invariant.id);
         page += &style.wrap_after("", &format!("**{}**", invariant.rule));
         for paragraph in invariant.paragraphs() {
             page += &format!("\n{}", style.wrap_after("", &paragraph));
@@ -52,7 +52,7 @@ fn the_reference_lists_every_invariant() {
             }
         }
         let mut names = failing.iter().map(|path| stem(path));
-        if let Some(name) = names.find(|name| invariant_named(name) == invariant.name) {
+        if let Some(name) = names.find(|name| invariant_named(name) == invariant.id.as_str()) {
             page += &format!(
                 "\n[Example scenario that violates this \
                  invariant](../../tests/corpus/failing/{name}.toml)\n"

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use explore::chaos::ChaosSource;
+use report::rule::Rule;
 use report::run::Run;
 use report::style::Style;
 use runner::invariant_list;
@@ -24,11 +25,11 @@ fn an_invariant_is_evaluated_only_if_its_precondition_is_met() {
     let failover = "[timeline]\nsteps = [{ at = '8s', do = 'stop', nodes = 'kafka-1' }]";
     let runs = [run(12, ""), run(12, producer), run(12, &format!("{producer}{failover}"))];
     for (invariant, expected) in [
-        ("one-quorum-leader-per-epoch", [true, true, true]),
-        ("acknowledged-offset", [false, true, true]),
-        ("committed-record-lost", [false, false, true]),
-        ("transaction-is-atomic", [false, false, false]),
-        ("zab-total-order", [false, false, false]),
+        (Rule::OneQuorumLeaderPerEpoch, [true, true, true]),
+        (Rule::AcknowledgedOffset, [false, true, true]),
+        (Rule::CommittedRecordLost, [false, false, true]),
+        (Rule::TransactionIsAtomic, [false, false, false]),
+        (Rule::ZabTotalOrder, [false, false, false]),
     ] {
         assert_eq!(
             runs.each_ref().map(|run| run.invariants.held.contains(&invariant)),
@@ -61,7 +62,7 @@ fn an_allowed_loss_still_counts_as_a_violation() {
     let run = run(30, rest);
     assert_eq!(
         (run.violations.len(), &run.invariants.violated[..]),
-        (0, &["acks-one-record-lost"][..])
+        (0, &[Rule::AcksOneRecordLost][..])
     );
 }
 
@@ -69,7 +70,7 @@ fn an_allowed_loss_still_counts_as_a_violation() {
 #[ignore = "full suite"]
 fn every_invariant_holds_in_some_scenario() {
     let mut missing: BTreeSet<_> =
-        invariant_list::invariants().map(|invariant| invariant.name).collect();
+        invariant_list::invariants().map(|invariant| invariant.id).collect();
     let paths = [corpus("failing"), scenarios("library")].concat();
     let generated = (1..=200).map(|seed| {
         let source = ChaosSource::KafkaVariant(KafkaVariant::KRAFT);
@@ -110,10 +111,10 @@ fn an_invariant_that_skips_a_subject_is_only_partly_evaluated() {
         );
         run(30, &steps)
     };
-    let invariant = "one-vote-per-epoch";
+    let invariant = Rule::OneVotePerEpoch;
     assert!(run_with("kill").invariants.held.contains(&invariant));
     let skipped = run_with("wipe");
     assert!(skipped.invariants.partly_evaluated.contains(&invariant), "{:?}", skipped.invariants);
     let report = render::text::short(&skipped, &Style { colour: false, width: 400 });
-    assert!(report.contains("more in part") && report.contains(invariant), "{report}");
+    assert!(report.contains("more in part") && report.contains(invariant.as_str()), "{report}");
 }

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use report::rule::Rule;
 use report::run::{Outage, Run, Symptom, Verdict, Work};
 use report::service::QuorumKind;
 use report::style::{first_names, format_length, format_seconds, group_digits, pluralize};
@@ -17,7 +18,8 @@ use crate::rows::how_long;
 const TOPICS_MAX: usize = 3;
 
 /// The failures that are not those of an invariant.
-const SCENARIO_CHECKS: [&str; 5] = ["expect", "recovery", "data-loss", "guest", "panic"];
+const SCENARIO_CHECKS: [Rule; 5] =
+    [Rule::Expect, Rule::Recovery, Rule::DataLoss, Rule::Guest, Rule::Panic];
 
 /// Outages that start within this time of each other are reported as one.
 const SIMULTANEOUS: Duration = Duration::from_secs(5);
@@ -97,7 +99,7 @@ fn sentence(subject: Subject, run: &Run) -> Option<String> {
     Some(match subject {
         Subject::Violation(index) => {
             let name = &run.violations[index].invariant;
-            if SCENARIO_CHECKS.contains(&name.as_str()) {
+            if SCENARIO_CHECKS.contains(name) {
                 return None;
             }
             if run.violations[index].is_file_error() {

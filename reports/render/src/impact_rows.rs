@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use report::impact::{ACKS_ONE_LOSS, PartitionOutage, PartitionState};
+use report::rule::Rule;
 use report::run::{
     AllowedMetadataLoss, ClientSummary, InconclusiveKind, Outage, ReaderSummary, Run, Symptom, Work,
 };
@@ -550,7 +551,7 @@ pub(crate) fn metadata_loss(loss: &AllowedMetadataLoss) -> String {
         loss.at.map_or("not lost".to_owned(), |at| format!("lost at {}", format_seconds(at)));
     let mut text = format!("metadata: {lost} (loss allowed by rule external-damage)");
     if !loss.exempted_invariants.is_empty() {
-        text.push_str(&format!("; exempted invariants: {}", loss.exempted_invariants.join(", ")));
+        text.push_str(&format!("; exempted invariants: {}", Rule::join(&loss.exempted_invariants)));
     }
     text
 }

@@ -2,6 +2,7 @@
 //! the verbose report, and [`failure`] is the message of a failed test.
 
 use report::known::UNEXPLAINED;
+use report::rule::Rule;
 use report::run::{
     ClientSummary, ExemptPeriod, Expectation, ExpectationKind, ExpectationStatus, InconclusiveKind,
     InconclusiveReason, ReaderSummary, Run, Verdict, Violation, Work,
@@ -31,35 +32,35 @@ const LOG_LINES_MAX: usize = 6;
 const VIOLATIONS_MAX: usize = 3;
 
 /// The invariants that a report names as a group.
-pub const INVARIANT_GROUPS: [(&str, &[&str]); 3] = [
+pub const INVARIANT_GROUPS: [(&str, &[Rule]); 3] = [
     (
         "quorum",
         &[
-            "one-quorum-leader-per-epoch",
-            "one-vote-per-epoch",
-            "metadata-on-a-majority",
-            "committed-metadata-lost",
-            "quorum-makes-progress",
-            "one-zookeeper-leader-at-a-time",
-            "one-zookeeper-leader-per-epoch",
-            "committed-write-lost",
+            Rule::OneQuorumLeaderPerEpoch,
+            Rule::OneVotePerEpoch,
+            Rule::MetadataOnAMajority,
+            Rule::CommittedMetadataLost,
+            Rule::QuorumMakesProgress,
+            Rule::OneZooKeeperLeaderAtATime,
+            Rule::OneZooKeeperLeaderPerEpoch,
+            Rule::CommittedWriteLost,
         ],
     ),
     (
         "ISR",
         &[
-            "isr-has-committed-records",
-            "leader-isr-has-committed-records",
-            "leader-in-isr",
-            "leader-from-isr",
-            "leader-waits-for-isr",
-            "min-insync-replicas",
-            "isr-joined-too-early",
-            "isr-follows-replicas",
-            "fenced-broker-in-isr",
+            Rule::IsrHasCommittedRecords,
+            Rule::LeaderIsrHasCommittedRecords,
+            Rule::LeaderInIsr,
+            Rule::LeaderFromIsr,
+            Rule::LeaderWaitsForIsr,
+            Rule::MinInsyncReplicas,
+            Rule::IsrJoinedTooEarly,
+            Rule::IsrFollowsReplicas,
+            Rule::FencedBrokerInIsr,
         ],
     ),
-    ("replication-factor", &["replication-factor", "partitions-keep-replicas"]),
+    ("replication-factor", &[Rule::ReplicationFactor, Rule::PartitionsKeepReplicas]),
 ];
 
 /// The short report, which is [`result`] followed by [`explanation`].
@@ -363,7 +364,7 @@ impl<'r> TextReport<'r> {
         self.heading("Failures", "");
         for Violation { invariant, property, at, message, kind, preceding_steps, .. } in violations
         {
-            let invariant = self.style.paint(Paint::Failure, invariant);
+            let invariant = self.style.paint(Paint::Failure, invariant.as_str());
             self.text.push_str(&format!("  {invariant} at {}\n", format_seconds(*at)));
             self.wrapped("    rule      ", property);
             self.wrapped("    observed  ", message);
@@ -609,7 +610,7 @@ fn invariant_lines(run: &Run) -> Vec<String> {
     ];
     let groups = groups.into_iter().filter(|(_, names)| !names.is_empty());
     groups
-        .map(|(result, names)| format!("{} {result}: {}", names.len(), names.join(", ")))
+        .map(|(result, names)| format!("{} {result}: {}", names.len(), Rule::join(names)))
         .collect()
 }
 
@@ -644,7 +645,7 @@ struct ExemptionGroup {
     subjects: String,
     when: String,
     reason: String,
-    invariants: Vec<&'static str>,
+    invariants: Vec<Rule>,
 }
 
 impl ExemptionGroup {

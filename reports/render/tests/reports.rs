@@ -4,6 +4,7 @@ use insta::assert_snapshot;
 use render::sweep::SweepSummary;
 use render::text;
 use report::known::ViolationKind;
+use report::rule::Rule;
 use report::run::{
     AllowedLoss, ClientSummary, ExecutedStep, Expectation, ExpectationKind, ExpectationStatus,
     InconclusiveKind, Outage, Run, Symptom, Table, Verdict, Violation, Work,
@@ -91,7 +92,7 @@ fn failed() -> Run {
     let mut run = passed();
     run.seed = 8;
     run.violations = vec![Violation::new(
-        "zookeeper-epoch-order".to_owned(),
+        Rule::ZooKeeperEpochOrder,
         "A server never goes back to an older epoch.".to_owned(),
         duration(20_000_100),
         "zk-3 had accepted epoch 2 and now has 1".to_owned(),
@@ -271,7 +272,7 @@ fn runs_with_the_same_failure_are_grouped() {
         if seed == 20 {
             run.violations
                 .iter_mut()
-                .for_each(|violation| violation.invariant = "committed-write-lost".to_owned());
+                .for_each(|violation| violation.invariant = Rule::CommittedWriteLost);
         }
         summary.add_run(&run, &[]);
     }
@@ -333,7 +334,7 @@ fn a_report_without_a_cluster_is_only_about_the_guests() {
     run.is_complete = false;
     run.expectations = vec![expectation("always up(a)", ExpectationStatus::NotEvaluated, "")];
     run.violations = vec![Violation::new(
-        "guest".to_owned(),
+        Rule::Guest,
         String::new(),
         duration(2_000_000),
         "a panicked".to_owned(),

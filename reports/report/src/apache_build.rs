@@ -5,6 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::not_simulated::NotSimulated;
+use crate::rule::Rule;
 
 /// Everything besides the scenario and the seed that a replay on the Apache engine depends on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -67,5 +68,5 @@ pub struct Instrumentation {
     /// How often a thread was stalled.
     pub stalls: u64,
     /// The invariants that were not evaluated, because stalls make them unsound.
-    pub unsound_invariants: Vec<&'static str>,
+    pub unsound_invariants: Vec<Rule>,
 }

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use crate::activity::Activity;
 pub use crate::activity::CallSite;
+use crate::rule::Rule;
 use crate::style::Style;
 use crate::time::seconds;
 
@@ -56,8 +57,8 @@ pub struct ApplicationReport {
     pub mitigation: Option<String>,
     /// Whether a known bug in the client library prevented the application from recovering.
     pub is_stalled_by_library: bool,
-    /// The ids of the affected records, keyed by the name of the violated invariant.
-    pub failed_records: BTreeMap<&'static str, Vec<String>>,
+    /// The ids of the affected records, keyed by the violated invariant.
+    pub failed_records: BTreeMap<Rule, Vec<String>>,
     /// The number of times the application exited with an error without receiving SIGTERM.
     pub crashes: u64,
     /// Additional observations and caveats.

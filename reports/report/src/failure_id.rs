@@ -4,6 +4,7 @@ use std::fmt;
 use std::panic::Location;
 
 use crate::known::ViolationKind;
+use crate::rule::Rule;
 
 /// Identifies a failure independently of the nodes, partitions and times involved. Shrinking
 /// preserves the id, and a sweep groups its runs by it.
@@ -11,7 +12,7 @@ use crate::known::ViolationKind;
 /// Like fingerprints, ids are only comparable within one version of this program.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailureId {
-    pub(crate) invariant: String,
+    pub(crate) invariant: Rule,
     pub(crate) kind: ViolationKind,
     pub(crate) reason: FailureReason,
 }
@@ -20,7 +21,7 @@ pub struct FailureId {
 impl fmt::Display for FailureId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &*self.reason.0 {
-            "" => f.write_str(&self.invariant),
+            "" => f.write_str(self.invariant.as_str()),
             reason => write!(f, "{} {reason}", self.invariant),
         }
     }

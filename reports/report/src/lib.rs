@@ -36,6 +36,8 @@ mod outage;
 pub mod recording;
 pub mod requests;
 #[warn(missing_docs)]
+pub mod rule;
+#[warn(missing_docs)]
 pub mod run;
 pub mod run_data;
 #[warn(missing_docs)]

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::impact::PartitionOutage;
+use crate::rule::Rule;
 use crate::run::{Outage, Run, Symptom, Violation};
 use crate::service::{LockHandover, QuorumOutage, Stall, StallKind};
 use crate::style::format_length;
@@ -276,7 +277,7 @@ fn has_same_victim(outage: &Outage, other: &Outage) -> bool {
 fn is_same_failure(violation: &Violation, other: &Violation) -> bool {
     violation.invariant == other.invariant
         && violation.kind.known() == other.kind.known()
-        && (violation.invariant != "expect" || violation.identity() == other.identity())
+        && (violation.invariant != Rule::Expect || violation.identity() == other.identity())
 }
 
 impl Run {

@@ -17,6 +17,7 @@ use crate::not_simulated::NotSimulated;
 pub use crate::outage::{InferredOutage, Outage, Symptom, Work};
 use crate::recording::Recording;
 use crate::requests::RequestLog;
+use crate::rule::Rule;
 use crate::style::Style;
 use crate::time::{optional_seconds, seconds};
 use crate::timeline::Timeline;
@@ -157,8 +158,8 @@ pub struct Run {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Violation {
-    /// The name of the invariant or expectation type (`committed-write-lost`, `outage`, `expect`).
-    pub invariant: String,
+    /// The invariant or the kind of expectation (`committed-write-lost`, `outage`, `expect`).
+    pub invariant: Rule,
     /// The property that was violated, in one sentence.
     #[serde(rename = "rule")]
     pub property: String,
@@ -178,22 +179,22 @@ pub struct Violation {
     pub preceding_steps: Vec<String>,
 }
 
-/// The names of all invariants, grouped by result.
+/// All invariants, grouped by result.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct InvariantResults {
     /// Invariants whose precondition was met and that held for every subject (node, partition,
     /// etc.).
-    pub held: Vec<&'static str>,
+    pub held: Vec<Rule>,
     /// Invariants that held wherever they were evaluated. [`Run::exempt_periods`] and
     /// [`Run::exemptions`] list the skipped subjects, with intervals and reasons.
-    pub partly_evaluated: Vec<&'static str>,
+    pub partly_evaluated: Vec<Rule>,
     /// Invariants with an entry in [`Run::violations`] or [`Run::accepted`], or with an allowed
     /// loss.
-    pub violated: Vec<&'static str>,
+    pub violated: Vec<Rule>,
     /// Invariants whose precondition was never met, for example because the run had no
     /// transactions, no election or no ZooKeeper, and those that the engine cannot observe.
-    pub not_evaluated: Vec<&'static str>,
+    pub not_evaluated: Vec<Rule>,
 }
 
 /// A reason why a run is inconclusive. Only the message is serialised to JSON.
@@ -289,8 +290,8 @@ pub struct ExemptPeriod {
     /// The end of the period; `None` if it lasted until the end of the run.
     #[serde(serialize_with = "optional_seconds")]
     pub to: Option<Duration>,
-    /// The names of the invariants that did not apply.
-    pub invariants: Vec<&'static str>,
+    /// The invariants that did not apply.
+    pub invariants: Vec<Rule>,
     /// Whether the period has no bearing on the result: either it only exempts a failed node from
     /// making progress, or the invariant was not evaluated at all.
     #[serde(skip)]
@@ -303,7 +304,7 @@ impl ExemptPeriod {
         exemption: &'static str,
         reason: &'static str,
         from: Duration,
-        invariants: Vec<&'static str>,
+        invariants: Vec<Rule>,
     ) -> Self {
         Self { exemption, subject: None, reason, from, to: None, invariants, is_routine: false }
     }
@@ -312,7 +313,7 @@ impl ExemptPeriod {
 impl Violation {
     /// A violation with the default reason and without preceding events.
     pub fn new(
-        invariant: String,
+        invariant: Rule,
         property: String,
         at: Duration,
         message: String,
@@ -332,7 +333,7 @@ impl Violation {
     /// An id that is equal for all violations that represent the same failure.
     pub fn identity(&self) -> FailureId {
         FailureId {
-            invariant: self.invariant.clone(),
+            invariant: self.invariant,
             kind: self.kind.clone(),
             reason: self.reason.clone(),
         }
@@ -340,22 +341,22 @@ impl Violation {
 
     /// Whether the violation only reports that outages did not match the scenario's expectations.
     pub fn is_about_outages(&self) -> bool {
-        self.invariant == "outage"
+        self.invariant == Rule::Outage
     }
 
     /// Whether this is an unmet expectation, as opposed to a violated invariant.
     pub fn is_expectation(&self) -> bool {
-        ["expect", "outage", "data-loss"].contains(&self.invariant.as_str())
+        self.invariant.is_expectation()
     }
 
     /// Whether this is the failure of a guest program.
     pub fn is_guest_failure(&self) -> bool {
-        self.invariant == "guest"
+        self.invariant == Rule::Guest
     }
 
-    /// Whether this is an error in the cluster's files. Its `invariant` is then a diagnostic code.
+    /// Whether this is an error in the cluster's files.
     pub fn is_file_error(&self) -> bool {
-        self.invariant.starts_with(|first: char| first.is_ascii_uppercase())
+        matches!(self.invariant, Rule::FileError(_))
     }
 }
 
@@ -470,7 +471,7 @@ pub struct AllowedMetadataLoss {
     #[serde(serialize_with = "optional_seconds")]
     pub at: Option<Duration>,
     /// The invariants that the metadata loss would otherwise have violated.
-    pub exempted_invariants: Vec<String>,
+    pub exempted_invariants: Vec<Rule>,
 }
 
 /// A step of the scenario that was executed.

@@ -67,7 +67,7 @@ impl Run {
 fn violation_name(violation: &Violation) -> String {
     match violation.kind.known() {
         Some(issue) => format!("{} ({})", violation.invariant, issue.name),
-        None => violation.invariant.clone(),
+        None => violation.invariant.to_string(),
     }
 }
 

@@ -20,6 +20,7 @@ use explore::shrink;
 use rehearsal::build::*;
 use rehearsal::results::{PointOutcome, Search};
 use rehearsal::{FailureKind, Run, Scenario, Verdict};
+use report::rule::Rule;
 use tests::{problems, run_source, text_of};
 use web::Backend;
 
@@ -257,7 +258,7 @@ fn assert_diagnosed_and_reproduced(cases: Vec<(Application, &str, &str)>) {
     for (application, invariant, reason) in cases {
         let Search { run, scenario, headline, .. } = search(application);
         assert_eq!(
-            run.violations.first().map(|violation| &*violation.invariant),
+            run.violations.first().map(|violation| violation.invariant.as_str()),
             Some(invariant),
             "{headline}"
         );
@@ -352,8 +353,8 @@ fn a_lost_response_duplicates_a_result_on_both_clocks() {
         let run = run(&scenario(application).step(drop_response(request(Api::Produce))));
         assert_eq!(run.is_reproducible(), clock == Clock::Simulated);
         assert_eq!(
-            run.application.expect("the run has an application").failed_records["result-duplicated"]
-                [0],
+            run.application.expect("the run has an application").failed_records
+                [&Rule::ResultDuplicated][0],
             "7100001"
         );
     }

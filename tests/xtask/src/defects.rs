@@ -412,7 +412,7 @@ fn gaps(bugs: &[Bug], table: &Detections) -> Vec<String> {
         table.values().flat_map(|detection| &detection.invariants).collect();
     let scripted: Vec<String> =
         corpus("failing").iter().map(|path| invariant_named(stem(path)).to_owned()).collect();
-    let idle = invariant_list::invariants().map(|invariant| invariant.name.to_owned());
+    let idle = invariant_list::invariants().map(|invariant| invariant.id.to_string());
     let idle = idle.filter(|id| !detecting.contains(id) && !scripted.contains(id));
     gaps.extend(idle.map(|id| format!("{id} detects no bug")));
     gaps

@@ -1,6 +1,7 @@
 //! The summary at the top of the HTML report: impact, cause and mitigations. It uses the same
 //! wording as the terminal report.
 
+use report::rule::Rule;
 use report::run::{Run, Verdict};
 
 use crate::diagnosis_rows::{CAUSE, cause_rows, mitigation_rows};
@@ -69,7 +70,7 @@ fn headline(run: &Run) -> String {
     if run.impact.lost_records() > 0 || run.guest_failure().is_some() {
         // The loss or the guest's failure leads the headline.
     } else if let Some(violation) =
-        run.violations.iter().find(|violation| !is_expectation(&violation.invariant))
+        run.violations.iter().find(|violation| !is_expectation(violation.invariant))
     {
         sentences.push(format!("Invariant violated: {}.", violation.message));
     } else if !run.violations.is_empty() {
@@ -87,6 +88,6 @@ fn headline(run: &Run) -> String {
 }
 
 /// Whether a violation concerns a scenario expectation rather than a Kafka or ZooKeeper guarantee.
-pub fn is_expectation(invariant: &str) -> bool {
-    ["expect", "outage", "recovery", "data-loss"].contains(&invariant)
+pub fn is_expectation(rule: Rule) -> bool {
+    rule.is_expectation() || rule == Rule::Recovery
 }

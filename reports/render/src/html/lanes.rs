@@ -221,7 +221,12 @@ fn violations(run: &Run) -> Option<Lane> {
     let mut marks = Vec::new();
     for violation in &run.violations {
         let at = violation.at.micros();
-        marks.push(Bar::new(at, at, Look::Failure, Message::verbatim(&violation.invariant)));
+        marks.push(Bar::new(
+            at,
+            at,
+            Look::Failure,
+            Message::verbatim(violation.invariant.as_str()),
+        ));
     }
     lane_of_marks(VIOLATIONS, marks)
 }

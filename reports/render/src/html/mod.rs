@@ -399,7 +399,7 @@ impl HtmlReport<'_> {
             let at = format!("<a href=\"#t={}\">{at}</a>", violation.at.micros() as f64 / 1e6);
             let (title, text) = if violation.is_guest_failure() {
                 ("Guest failure".to_owned(), format!("At {at}: {message}."))
-            } else if findings::is_expectation(&violation.invariant) {
+            } else if findings::is_expectation(violation.invariant) {
                 ("Expectation not met".to_owned(), format!("At {at}: {message}."))
             } else {
                 let rule = escape(&violation.property);

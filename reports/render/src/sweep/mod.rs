@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use report::known::{KnownIssueInfo, UNEXPLAINED, ViolationKind};
 use report::not_simulated::NotSimulated;
+use report::rule::Rule;
 use report::run::{Run, Verdict, Violation};
 use report::style::{Paint, Style, escape_control_chars, first_names, group_digits, pluralize};
 use report::sweep_scope::SweepScope;
@@ -111,7 +112,7 @@ impl From<&Violation> for SweptFailure {
                 _ => FailureClass::Explained,
             },
             key: known_issue.clone().unwrap_or_else(|| violation.identity().to_string()),
-            invariant: violation.invariant.clone(),
+            invariant: violation.invariant.to_string(),
             message: violation.message.clone(),
             known_issue,
             at: Some(violation.at),
@@ -158,8 +159,8 @@ impl From<&Run> for SweptRun {
     }
 }
 
-fn owned(names: &[&str]) -> Vec<String> {
-    names.iter().map(|name| (*name).to_owned()).collect()
+fn owned(rules: &[Rule]) -> Vec<String> {
+    rules.iter().map(Rule::to_string).collect()
 }
 
 /// All runs of one command. They are counted as they finish, and only examples are kept.

@@ -12,9 +12,9 @@ use kafka_wire::id::{BrokerId, ControllerEpoch, TopicPartition};
 use kafka_wire::release::KafkaRelease;
 use kafka_wire::topic_names;
 use kraft::metadata::{MetadataDelta, MetadataImage};
+use report::rule::Rule;
 use report::run::{ExpectationStatus, Run, Verdict};
 use report::time::Micros;
-use runner::invariant_list::{EXPECT, OUTAGE};
 use runner::{Engine, RunObserver};
 use scenario::action::ActionKind;
 use scenario::admin::AdminToolCommand;
@@ -48,6 +48,7 @@ pub struct Observation {
 /// A violated invariant or an unmet expectation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
+    /// The name of the rule, which an older recording may spell differently.
     pub invariant: String,
     pub message: String,
     /// The unmet expectation; `None` for an invariant violation.
@@ -61,7 +62,7 @@ pub struct Failure {
 impl Failure {
     /// Whether the failure violates a Kafka guarantee, as opposed to a scenario expectation.
     pub fn is_broken_guarantee(&self) -> bool {
-        self.invariant != EXPECT.name && self.invariant != OUTAGE.name
+        !matches!(Rule::named(&self.invariant), Some(Rule::Expect | Rule::Outage))
     }
 
     /// The invariant name, or the expectation text without the observed value.
@@ -447,9 +448,9 @@ impl Observer {
 
         let violations = run.violations.iter().chain(&run.accepted);
         let mut failures = Vec::from_iter(violations.map(|violation| Failure {
-            invariant: violation.invariant.clone(),
+            invariant: violation.invariant.to_string(),
             message: violation.message.clone(),
-            expectation: if violation.invariant == EXPECT.name {
+            expectation: if violation.invariant == Rule::Expect {
                 Some(violation.reason.as_str().to_owned())
             } else {
                 None
@@ -471,7 +472,7 @@ impl Observer {
         let mut run = run.clone();
         if self.is_moved {
             run.violations.retain(|violation| {
-                violation.invariant != EXPECT.name && violation.invariant != OUTAGE.name
+                violation.invariant != Rule::Expect && violation.invariant != Rule::Outage
             });
             run.expectations
                 .retain(|expectation| expectation.status != ExpectationStatus::Violated);

@@ -105,12 +105,14 @@ impl<'a> Examiner<'a> {
                     _ => Err(self.error(format!("no read by `{name}` was recorded before {at}"))),
                 }
             }
-            RunStatement::Check(id) if runner::invariant_list::find(id).is_none() => {
-                Err(self.error(format!("unknown invariant `{id}`")))
+            RunStatement::Check(name) => {
+                let Some(invariant) = runner::invariant_list::find(name) else {
+                    return Err(self.error(format!("unknown invariant `{name}`")));
+                };
+                Ok(!run.violations.iter().any(|violation| {
+                    violation.invariant == invariant.id && violation.at.micros() <= at.as_micros()
+                }))
             }
-            RunStatement::Check(id) => Ok(!run.violations.iter().any(|violation| {
-                violation.invariant == *id && violation.at.micros() <= at.as_micros()
-            })),
         }
     }
 }

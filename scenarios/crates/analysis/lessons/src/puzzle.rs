@@ -2,6 +2,7 @@
 //! into harm. The invariants grade an attempt, on servers with and without the bug.
 
 use machine::SortedMap;
+use report::rule::Rule;
 use report::run::Violation;
 use report::time::Micros;
 use runner::RunObserver;
@@ -75,11 +76,11 @@ pub enum PuzzleResult {
     /// The moves reach the goal only with the bug.
     Solved {
         /// The goal invariant that was violated first.
-        invariant: String,
+        invariant: Rule,
         /// The time of that violation, in µs.
         at: u64,
         /// The other invariants that the same moves violate on the correct server.
-        violated_when_correct: Vec<String>,
+        violated_when_correct: Vec<Rule>,
     },
 }
 
@@ -152,7 +153,7 @@ impl Puzzle {
         names.sort();
         names.dedup();
         Ok(PuzzleResult::Solved {
-            invariant: goal.invariant.clone(),
+            invariant: goal.invariant,
             at: goal.at.micros(),
             violated_when_correct: names,
         })
@@ -170,7 +171,7 @@ impl Puzzle {
     fn first_goal<'a>(&self, violations: &'a [Violation]) -> Option<&'a Violation> {
         violations
             .iter()
-            .filter(|violation| self.file.invariants.contains_key(&violation.invariant))
+            .filter(|violation| self.file.invariants.contains_key(violation.invariant.as_str()))
             .min_by_key(|violation| violation.at)
     }
 

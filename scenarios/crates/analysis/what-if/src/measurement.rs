@@ -6,11 +6,11 @@ use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant, SortedMap, SortedSet};
 use report::impact;
 use report::not_simulated::NotSimulated;
+use report::rule::Rule;
 use report::run::{InconclusiveKind, Outage, Run, Symptom, Violation};
 use report::time::Micros;
 use runner::SimWorldQuery;
 use runner::deploy::Deployment;
-use runner::invariant_list::EXPECT;
 use scenario::expect::LossCause;
 use world::NodeId;
 
@@ -134,7 +134,7 @@ impl Measurement {
         let first_loss_at = first_loss.map_or(history.now, |(at, _)| *at);
 
         let failed = run.violations.iter().filter(|violation| {
-            !violation.is_about_outages() && violation.invariant != EXPECT.name
+            !violation.is_about_outages() && violation.invariant != Rule::Expect
         });
         let producers: Vec<_> = run.clients.iter().filter(|client| client.counts_records).collect();
 

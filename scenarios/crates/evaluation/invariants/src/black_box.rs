@@ -123,7 +123,7 @@ declare_invariant! {
     /// Evaluated whenever replicas are assigned, and against the metadata that each broker returns
     /// when a client reads back all topics.
     ReplicationFactor {
-        name: "replication-factor",
+        id: ReplicationFactor,
         rule: "Every partition has the requested number of replicas.",
         subscription: Kafka(AssignmentChanged { .. }),
         exemptions: [ForeignBrokers, Guests],
@@ -169,7 +169,7 @@ declare_invariant! {
     ///
     /// Example bug: metadata snapshots omit topic configs.
     TopicsAsRequested {
-        name: "topics-as-requested",
+        id: TopicsAsRequested,
         rule: "The topics that clients see match what the operator requested.",
         subscription: Ticks,
         exemptions: [NoLiveReplica, ForeignBrokers, Guests],
@@ -207,7 +207,7 @@ declare_invariant! {
     ///
     /// Example bug: a fetch skips the first batch of a segment.
     LogHasWhatWasWritten {
-        name: "log-has-what-was-written",
+        id: LogHasWhatWasWritten,
         rule: "A log contains all acknowledged records, and only records that were sent to it.",
         subscription: Ticks,
         exemptions: [ClockMoved, CorruptDisk, LostRecords, ForeignBrokers, Guests],
@@ -240,7 +240,7 @@ declare_invariant! {
     /// Applications restore their state from compacted topics. Example bug: the log cleaner keeps
     /// the first record for each key instead of the last.
     CompactionKeepsLatest {
-        name: "compaction-keeps-latest",
+        id: CompactionKeepsLatest,
         rule: "Compaction keeps the latest value of each key and does not remove tombstones early.",
         subscription: Ticks,
         exemptions: [ClockMoved, CorruptDisk, LostRecords, ForeignBrokers, Guests],
@@ -284,7 +284,7 @@ declare_invariant! {
     /// Input may be reprocessed if the group's offsets were deleted or out of range. Before Kafka
     /// 2.5, it may also be reprocessed by a member that has lost its partition.
     ExactlyOnce {
-        name: "exactly-once",
+        id: ExactlyOnce,
         rule: "With transactions, every input has exactly one committed output.",
         subscription: Ticks,
         exemptions: [CorruptDisk, LostRecords, ForeignBrokers, Guests],
@@ -324,7 +324,7 @@ declare_invariant! {
     /// (`GroupMetadataManager.cleanupGroupMetadata`), so a deletion is not evaluated if its
     /// tombstones were never replicated.
     GroupOffsetsAsCommitted {
-        name: "group-offsets-as-committed",
+        id: GroupOffsetsAsCommitted,
         rule: "A group's offsets are the ones it last committed, and a deleted group has none.",
         subscription: Kafka(GroupChanged { .. } | CommandStarted(..) | CommandSucceeded(_)),
         exemptions: [ClockMoved, CorruptDisk, LostRecords, ForeignBrokers, Guests],
@@ -413,7 +413,7 @@ declare_invariant! {
     /// assigns partitions by topic id, so the partitions of a recreated topic are distinct from the
     /// old partitions with the same names.
     HealthyMemberStays {
-        name: "healthy-member-stays",
+        id: HealthyMemberStays,
         rule: "A member whose heartbeats are accepted keeps its membership and its partitions.",
         subscription: Kafka(GroupChanged { .. } | TopicRemoved(_)),
         exemptions: [ClockMoved, CorruptDisk, LostRecords, ForeignBrokers, Guests],

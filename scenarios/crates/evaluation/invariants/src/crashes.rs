@@ -20,7 +20,7 @@ declare_invariant! {
     /// controller exits if it is configured to migrate from ZooKeeper but its metadata log was
     /// created without a migration.
     ServerCrashes {
-        name: "server-crashes",
+        id: ServerCrashes,
         rule: "A running server exits only when it is stopped or its disk fails.",
         subscription: Ticks,
         exemptions: [DiskErrors, IncompatibleNode],

@@ -15,6 +15,7 @@ use kraft::raft::RaftEvent;
 use locales::{Message, message};
 use machine::{Duration, Instant};
 use report::failure_id::FailureReason;
+use report::rule::Rule;
 use scenario::expect::LossCause;
 use world::NodeId;
 use zookeeper::event::{ClientCnxnEvent, Operation, OperationOutcome, QuorumPeerEvent};
@@ -30,8 +31,8 @@ use crate::timers::{ConditionKey, ConditionTimers};
 /// The user-facing description of an invariant, shown in reports and documentation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InvariantDescription {
-    /// The invariant name, for example `committed-record-lost`.
-    pub name: &'static str,
+    /// Identifies the invariant, and has its name.
+    pub id: Rule,
     /// The rule in one sentence.
     pub rule: &'static str,
     /// Why the invariant matters, an example of a bug that violates it, and its limitations.
@@ -83,7 +84,7 @@ macro_rules! declare_invariant {
     (
         $(#[doc = $line:literal])+
         $invariant:ident {
-            name: $name:literal,
+            id: $id:ident,
             rule: $rule:literal,
             subscription: $subscription:ident $(($changes:pat $(,)?))?,
             $(exemptions: [$($exemption:ident),+],)?
@@ -95,7 +96,7 @@ macro_rules! declare_invariant {
             pub const DEFINITION: $crate::invariant::InvariantDefinition =
                 $crate::invariant::InvariantDefinition {
                 description: $crate::invariant::InvariantDescription {
-                    name: $name,
+                    id: ::report::rule::Rule::$id,
                     rule: $rule,
                     explanation: concat!($($line, "\n"),+),
                     exemptions: &[$($($crate::ExemptionReason::$exemption),+)?],

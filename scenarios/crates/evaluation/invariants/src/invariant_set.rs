@@ -13,6 +13,7 @@ use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::BrokerId;
 use machine::{Duration, Instant};
 use report::failure_id::FailureReason;
+use report::rule::Rule;
 use world::NodeId;
 
 use crate::exempt_period::ExemptPeriodLog;
@@ -486,47 +487,47 @@ impl InvariantSet {
         self.unsettled.iter(kafka)
     }
 
-    pub fn contains(&self, name: &str) -> bool {
-        self.progress.iter().any(|progress| progress.description.name == name)
+    pub fn contains(&self, rule: Rule) -> bool {
+        self.progress.iter().any(|progress| progress.description.id == rule)
     }
 
-    /// The names of the invariants whose precondition the run has met.
-    pub fn evaluated(&self) -> impl Iterator<Item = &'static str> {
+    /// The invariants whose precondition the run has met.
+    pub fn evaluated(&self) -> impl Iterator<Item = Rule> {
         self.progress
             .iter()
             .filter(|progress| progress.is_evaluated.get())
-            .map(|progress| progress.description.name)
+            .map(|progress| progress.description.id)
     }
 
-    /// The conditions that have neither cleared nor exceeded their time limit, each with the name
-    /// of its invariant.
-    pub fn open_conditions(&self) -> impl Iterator<Item = (&'static str, OpenCondition)> {
+    /// The conditions that have neither cleared nor exceeded their time limit, each with its
+    /// invariant.
+    pub fn open_conditions(&self) -> impl Iterator<Item = (Rule, OpenCondition)> {
         self.progress.iter().flat_map(|progress| {
-            progress.timers.open_conditions().map(|open| (progress.description.name, open))
+            progress.timers.open_conditions().map(|open| (progress.description.id, open))
         })
     }
 
-    /// The subjects that were skipped, each with the name of its invariant.
-    pub fn skips(&self) -> impl Iterator<Item = (&'static str, &Exemption)> {
-        self.progress.iter().flat_map(|progress| {
-            progress.skips.iter().map(|skip| (progress.description.name, skip))
-        })
+    /// The subjects that were skipped, each with its invariant.
+    pub fn skips(&self) -> impl Iterator<Item = (Rule, &Exemption)> {
+        self.progress
+            .iter()
+            .flat_map(|progress| progress.skips.iter().map(|skip| (progress.description.id, skip)))
     }
 
-    /// The exemptions that suppressed violations, in order, each with the name of its invariant.
-    pub fn used_exemptions(&self) -> Vec<(&'static str, &Exemption)> {
+    /// The exemptions that suppressed violations, in order, each with its invariant.
+    pub fn used_exemptions(&self) -> Vec<(Rule, &Exemption)> {
         let mut all = Vec::new();
         for progress in &self.progress {
             all.extend(
-                progress.exempted.iter().map(|exemption| (progress.description.name, exemption)),
+                progress.exempted.iter().map(|exemption| (progress.description.id, exemption)),
             );
         }
         all.sort_by_key(|(_, exemption)| exemption.from);
         all
     }
 
-    /// The exempt periods in order, each with the names of the invariants that it affects.
-    pub fn exempt_periods(&self) -> Vec<(Exemption, Vec<&'static str>)> {
+    /// The exempt periods in order, each with the invariants that it affects.
+    pub fn exempt_periods(&self) -> Vec<(Exemption, Vec<Rule>)> {
         let mut periods = Vec::new();
         for exempt_period in self.exempt_periods.all() {
             let invariants = self
@@ -534,8 +535,8 @@ impl InvariantSet {
                 .iter()
                 .map(|running| &running.definition.description)
                 .filter(|invariant| invariant.exempt_during.contains(&exempt_period.reason));
-            let names = invariants.map(|invariant| invariant.name).collect();
-            periods.push((exempt_period, names));
+            let rules = invariants.map(|invariant| invariant.id).collect();
+            periods.push((exempt_period, rules));
         }
         periods
     }

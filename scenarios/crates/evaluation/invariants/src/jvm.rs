@@ -15,7 +15,7 @@ declare_invariant! {
     /// anticipate, even if no client notices. The engine's reference lists the classes. Example
     /// bug: a group coordinator keeps the state of a deleted partition (KAFKA-19274).
     UnexpectedExceptions {
-        name: "unexpected-exception",
+        id: UnexpectedException,
         rule: "No server or Java client logs an exception that signals a bug.",
         subscription: Ticks,
         exempt_during: [LostMetadata],
@@ -26,7 +26,7 @@ declare_invariant! {
     /// Only on the Apache engine. A broker whose replica fetcher or log cleaner has died still
     /// looks healthy. The class of the exception does not matter.
     DeadThreads {
-        name: "thread-dies",
+        id: ThreadDies,
         rule: "No thread of a server or Java client ends with an exception.",
         subscription: Ticks,
         exempt_during: [LostMetadata],
@@ -37,7 +37,7 @@ declare_invariant! {
     /// Only on the Apache engine. It covers monitors and exclusive locks, but not threads that wait
     /// for a future, a latch or the holder of a read lock.
     Deadlocks {
-        name: "deadlock",
+        id: Deadlock,
         rule: "No threads wait for each other's locks in a cycle for 250 ms.",
         subscription: Ticks,
     }
@@ -47,7 +47,7 @@ declare_invariant! {
     /// Only on the Apache engine. Such a loop occupies a core on both sides, and fills their logs.
     /// The engine's reference lists the loops that Kafka has by design.
     RetryBackoff {
-        name: "retry-without-backoff",
+        id: RetryWithoutBackoff,
         rule: "No server or Java client keeps retrying a failed request without a backoff.",
         subscription: Ticks,
         exempt_during: [LostMetadata],
@@ -59,7 +59,7 @@ declare_invariant! {
     /// records. Kafka keeps such a gap if a power loss follows a segment roll closely. Gaps from
     /// compaction are allowed.
     LogGaps {
-        name: "recovered-log-has-gap",
+        id: RecoveredLogHasGap,
         rule: "Recovery leaves no new gap after a well-formed segment of any log.",
         subscription: Ticks,
     }

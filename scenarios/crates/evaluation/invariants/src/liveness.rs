@@ -27,7 +27,7 @@ declare_invariant! {
     /// The time limit is the sum of the failed broker's session timeout, two ZooKeeper ticks, one
     /// inter-broker request timeout (the first request may be sent on a dead connection), and 5 s.
     PartitionLeader {
-        name: "partition-gets-leader",
+        id: PartitionGetsLeader,
         rule: "A partition with a live in-sync replica gets a leader within a time limit.",
         subscription: Ticks,
         exempt_during: [Faulted, LostMetadata],
@@ -173,7 +173,7 @@ declare_invariant! {
     /// 5 s) for the broker's previous incarnation, one inter-broker request timeout, and 10 s to
     /// load logs.
     BrokerRejoin {
-        name: "broker-rejoins",
+        id: BrokerRejoins,
         rule: "A registered broker resumes replication within a time limit.",
         subscription: Ticks,
         exempt_during: [Faulted, IncompatibleNode, LostMetadata],
@@ -261,7 +261,7 @@ declare_invariant! {
     /// The time limit is the sum of the session timeout, two ZooKeeper ticks, one inter-broker
     /// request timeout and 5 s.
     IsrMembership {
-        name: "isr-follows-replicas",
+        id: IsrFollowsReplicas,
         rule: "Followers leave the ISR when they die.",
         subscription: Ticks,
         exempt_during: [Faulted, LostMetadata],
@@ -326,7 +326,7 @@ declare_invariant! {
     /// in flight per coordinator (`AddPartitionsToTxnManager`), so a transaction that is blocked in
     /// this way also delays the others that have the same leader and coordinator.
     ProduceResponse {
-        name: "leader-answers-producer",
+        id: LeaderAnswersProducer,
         rule: "A leader with enough in-sync replicas responds to producers promptly.",
         subscription: Ticks,
         exempt_during: [Faulted, CatchingUp, LostMetadata],
@@ -590,7 +590,7 @@ declare_invariant! {
     /// The time limit is one leader imbalance check interval, with no reassignment in progress,
     /// plus 15 s.
     PreferredLeader {
-        name: "preferred-leader-returns",
+        id: PreferredLeaderReturns,
         rule: "Preferred replicas regain leadership within a time limit.",
         subscription: Ticks,
         exempt_during: [Faulted, LostMetadata],
@@ -678,7 +678,7 @@ declare_invariant! {
     /// slow clocks. Both limits are included because both apply to a follower that is being
     /// synchronised.
     IsolatedServer {
-        name: "isolated-zookeeper-steps-down",
+        id: IsolatedZooKeeperStepsDown,
         rule: "A ZooKeeper server that loses its quorum steps down within a time limit.",
         subscription: Ticks,
         exempt_during: [Faulted],

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use invariants::InvariantDescription;
 use kafka_wire::{Api, Response, error};
 use machine::{Duration, Instant};
+use report::rule::Rule;
 use report::style::{format_length, group_digits};
 
 pub const REQUEST_STORM: InvariantDescription = InvariantDescription {
-    name: "request-storm",
+    id: Rule::RequestStorm,
     rule: "The application does not repeat a Kafka request at a high rate without progress.",
     explanation: "Fails if one process completes 10,000 requests of one API at about 250 per \
          second or more, while it produces no record, and the application neither fetches, \

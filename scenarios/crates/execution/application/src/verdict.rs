@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use invariants::InvariantDescription;
 use report::application::ApplicationReport;
+use report::rule::Rule;
 use report::style::{first_names, group_digits, pluralize};
 use scenario::application::Application;
 
@@ -22,7 +23,7 @@ pub const REAL_CLOCK_HINT: &str = "That is not supported on the simulated clock.
      any real cluster or database";
 
 pub const LOST: InvariantDescription = InvariantDescription {
-    name: "result-lost",
+    id: Rule::ResultLost,
     rule: "Every input has a result, and all the results that it has without faults.",
     explanation: "A result is a record that is visible to a read_committed consumer, a successful \
          HTTP call, a line that a `results` command prints, or a `rehearsal: done ID` line. A \
@@ -33,7 +34,7 @@ pub const LOST: InvariantDescription = InvariantDescription {
     exempt_during: &[],
 };
 pub const CHANGED: InvariantDescription = InvariantDescription {
-    name: "result-changed",
+    id: Rule::ResultChanged,
     rule: "The application's results have the same values as without faults.",
     explanation: "Applies to every field that the contract does not declare as varying. With \
          at-least-once delivery, a different result in addition to the right one makes the run \
@@ -42,14 +43,14 @@ pub const CHANGED: InvariantDescription = InvariantDescription {
     exempt_during: &[],
 };
 pub const DUPLICATED: InvariantDescription = InvariantDescription {
-    name: "result-duplicated",
+    id: Rule::ResultDuplicated,
     rule: "The application produces no more results per input than without faults.",
     explanation: "Applies only if the application guarantees exactly-once processing.",
     exemptions: &[],
     exempt_during: &[],
 };
 pub const REORDERED: InvariantDescription = InvariantDescription {
-    name: "result-reordered",
+    id: Rule::ResultReordered,
     rule: "The application's results preserve the order of the input records.",
     explanation: "Applies only if the application guarantees ordering. The order is compared among \
          records that come from the same input partition and go to the same output partition. \
@@ -60,7 +61,7 @@ pub const REORDERED: InvariantDescription = InvariantDescription {
     exempt_during: &[],
 };
 pub const ABORTED: InvariantDescription = InvariantDescription {
-    name: "result-of-aborted-input",
+    id: Rule::ResultOfAbortedInput,
     rule: "The application produces no result for records from aborted transactions.",
     explanation: "Applies only with `transactional-input`, which produces the input records in \
          transactions and aborts one transaction in four.",
@@ -68,7 +69,7 @@ pub const ABORTED: InvariantDescription = InvariantDescription {
     exempt_during: &[],
 };
 pub const REJECTED: InvariantDescription = InvariantDescription {
-    name: "result-rejected",
+    id: Rule::ResultRejected,
     rule: "The contract's `check` command accepts the application's results.",
     explanation: "The command replaces the comparison with the fault-free run. It is trusted only \
          if it notices a removed and an altered result, and with exactly-once processing also a \
@@ -77,7 +78,7 @@ pub const REJECTED: InvariantDescription = InvariantDescription {
     exempt_during: &[],
 };
 pub const RECOVERS: InvariantDescription = InvariantDescription {
-    name: "application-recovers",
+    id: Rule::ApplicationRecovers,
     rule: "The application recovers after the faults are healed.",
     explanation: "After the faults have ended, the test produces one more record to each input \
          partition. While any input record still has no result, the application must not go \
@@ -258,7 +259,7 @@ impl ResultChecker<'_> {
             format!("{count} of {all} records {what} (ids: {})", first_names(&ids, IDS_MAX)),
             reason,
         );
-        self.output_verdict.report.failed_records.entry(invariant.name).or_insert(ids);
+        self.output_verdict.report.failed_records.entry(invariant.id).or_insert(ids);
     }
 
     fn describe_processes(&mut self) {
@@ -692,7 +693,7 @@ impl ResultChecker<'_> {
                 aborted.len()
             );
             self.fail(&ABORTED, message, reasons::aborted_input(journal));
-            self.output_verdict.report.failed_records.insert(ABORTED.name, ids);
+            self.output_verdict.report.failed_records.insert(ABORTED.id, ids);
         }
     }
 
@@ -773,7 +774,7 @@ impl ResultChecker<'_> {
         }
 
         self.stall(what);
-        self.output_verdict.report.failed_records.insert(RECOVERS.name, ids_of(&waiting));
+        self.output_verdict.report.failed_records.insert(RECOVERS.id, ids_of(&waiting));
     }
 
     /// Says whether an input lacks all its results in a sink or only some, and explains the latter.

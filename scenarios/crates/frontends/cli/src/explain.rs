@@ -9,8 +9,9 @@ use explore::diagnosis;
 use explore::shrink;
 use machine::{Duration, Instant};
 use render::explain::Explanation;
+use report::rule::Rule;
 use report::run::Run;
-use runner::{RunObserver, invariant_list};
+use runner::RunObserver;
 use scenario::plan;
 
 use crate::diagnostics::exit_of;
@@ -138,7 +139,7 @@ fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, CommandEr
 /// invariant or cannot be shrunk.
 fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], seed: u64) -> Option<LoadedScenario> {
     let first = run_once(loaded, seed).main_violation()?.clone();
-    if first.is_about_outages() || first.invariant == invariant_list::EXPECT.name {
+    if first.is_about_outages() || first.invariant == Rule::Expect {
         return None;
     }
 

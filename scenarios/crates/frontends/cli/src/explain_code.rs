@@ -38,7 +38,7 @@ impl Explainable {
     fn name(self) -> &'static str {
         match self {
             Self::Code(rule) => rule.code.as_str(),
-            Self::Invariant(invariant) => invariant.name,
+            Self::Invariant(invariant) => invariant.id.as_str(),
             Self::Known(issue) => issue.name(),
         }
     }
@@ -145,7 +145,7 @@ fn suggestion(name: &str) -> String {
 }
 
 fn render_invariant(invariant: &InvariantDescription, style: &Style) -> String {
-    let heading = style.paint(Paint::Bold, &format!("{} (invariant)", invariant.name));
+    let heading = style.paint(Paint::Bold, &format!("{} (invariant)", invariant.id));
     let mut text = format!("{heading}\n{}", style.wrap_after("", invariant.rule));
     for paragraph in invariant.paragraphs() {
         text.push_str(&format!("\n{}", style.wrap_after("", &paragraph)));

@@ -104,6 +104,7 @@ pub mod results {
     };
     #[doc(inline)]
     pub use report::failure_id::{FailureId, FailureReason};
+    pub use report::finding_code::FindingCode;
     #[doc(inline)]
     pub use report::impact::{
         Impact, LowestRedundancy, PartitionOutage, PartitionState, RecordLoss, Redundancy,
@@ -113,6 +114,8 @@ pub mod results {
     pub use report::not_simulated::NotSimulated;
     #[doc(inline)]
     pub use report::origin::{Location, Origin};
+    #[doc(inline)]
+    pub use report::rule::Rule;
     #[doc(inline)]
     pub use report::run::{
         AllowedLoss, AllowedMetadataLoss, ClientSummary, ExecutedStep, ExemptPeriod, Expectation,

@@ -29,7 +29,7 @@ pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
         subject if let Some(violation) = subject.violation(run) => {
             let mut events = Vec::new();
             if let Some(entry) =
-                find_entry(run, TimelineKind::Violation, &violation.invariant, violation.at)
+                find_entry(run, TimelineKind::Violation, violation.invariant.as_str(), violation.at)
             {
                 chain.push(entry);
                 events = before(&timeline[entry], first_cause_at.unwrap_or(0), run);

@@ -6,10 +6,10 @@
 use std::time::Duration;
 
 use report::diagnosis::{Amount, Diagnosis, Effect, Experiment, Harm, Subject};
+use report::rule::Rule;
 use report::run::{InconclusiveKind, Run, Violation};
 use report::service::{NodeFailure, StallKind};
 use report::subject::NOTABLE;
-use runner::invariant_list::{DATA_LOSS, EXPECT, OUTAGE, RECOVERY};
 
 use scenario::plan::Plan;
 
@@ -289,7 +289,7 @@ fn harm(subject: Subject, before: &Run, after: &Run) -> Option<Harm> {
         return Some(Harm::NodeFailure(failure.clone()));
     }
     if let Some(violation) = new_violation(before, after) {
-        return Some(Harm::Violation(violation.invariant.clone()));
+        return Some(Harm::Violation(violation.invariant.to_string()));
     }
     if has_lasting_outage(after) && !has_lasting_outage(before) {
         return Some(Harm::LastingOutage);
@@ -340,9 +340,9 @@ fn outage_time(run: &Run) -> Duration {
 
 /// Expectations do not count, because they describe the cluster without the change.
 fn new_violation<'r>(before: &Run, after: &'r Run) -> Option<&'r Violation> {
-    let expectations = [EXPECT.name, OUTAGE.name, RECOVERY.name, DATA_LOSS.name];
+    let expectations = [Rule::Expect, Rule::Outage, Rule::Recovery, Rule::DataLoss];
     after.violations.iter().chain(&after.accepted).find(|new| {
-        !expectations.contains(&new.invariant.as_str())
+        !expectations.contains(&new.invariant)
             && before
                 .violations
                 .iter()

@@ -219,7 +219,7 @@ impl Trial {
     fn library_bug(&self) -> Option<String> {
         let report = self.report();
         let has_only_stalled =
-            self.run.violations.iter().all(|violation| violation.invariant == RECOVERS.name);
+            self.run.violations.iter().all(|violation| violation.invariant == RECOVERS.id);
         if !report.is_stalled_by_library || !has_only_stalled {
             return None;
         }
@@ -244,7 +244,7 @@ impl Trial {
         if reasons.iter().any(|reason| reason.kind == InconclusiveKind::RealCluster) {
             return false;
         }
-        let has_loss = self.report().failed_records.contains_key(LOST.name);
+        let has_loss = self.report().failed_records.contains_key(&LOST.id);
         self.run.verdict == Verdict::Inconclusive && !self.was_evaluated()
             || self.report().crashes > with_one_instance.report().crashes && !has_loss
     }

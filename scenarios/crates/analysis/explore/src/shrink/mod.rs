@@ -18,12 +18,12 @@ use std::path::PathBuf;
 use broker::topic_names::is_internal;
 use cluster::Cluster;
 use machine::Duration;
+use report::rule::Rule;
 
 use report::apache_build::ApacheBuild;
 use report::known::ViolationKind;
 use report::run::{ExecutedStep, Run, Violation};
 use runner::Engine;
-use runner::invariant_list::{EXPECT, RECOVERY};
 use scenario::action::ActionKind;
 use scenario::expect::{Expectations, ExpectedOutage};
 use scenario::selector::{Role, Selector};
@@ -156,7 +156,7 @@ pub fn shrink_on(
         engine,
         target: imported.map_or(TargetCluster::FromScenario, TargetCluster::from),
         seed,
-        invariant: violation.invariant.clone(),
+        invariant: violation.invariant,
         runs: 1,
         process_cpu_seconds: first.statistics.cpu_seconds,
         best: best.clone(),
@@ -207,8 +207,8 @@ struct Shrinker<'a> {
     engine: &'a Engine,
     target: TargetCluster,
     seed: u64,
-    /// The name of the invariant that must still be violated.
-    invariant: String,
+    /// The rule that must still be violated.
+    invariant: Rule,
     runs: u64,
     process_cpu_seconds: f64,
     best: Scenario,
@@ -234,7 +234,7 @@ impl Shrinker<'_> {
             self.remove_clients();
             self.simplify_cluster();
             // Not recovering from a permanent fault would be a different failure.
-            self.simplify_steps(self.invariant != RECOVERY.name);
+            self.simplify_steps(self.invariant != Rule::Recovery);
             if self.best == before {
                 return;
             }
@@ -286,7 +286,7 @@ impl Shrinker<'_> {
 
         self.name_victims_by_role();
         // A condition could fail merely because it is evaluated at another time.
-        if self.invariant != EXPECT.name {
+        if self.invariant != Rule::Expect {
             self.try_edit(remove_idle_time);
         }
 
@@ -327,7 +327,7 @@ impl Shrinker<'_> {
     /// Removes the recovery phase unless its invariant is the one that is violated. Other
     /// violations occur long before recovery.
     fn remove_recovery(&mut self) {
-        if self.invariant != RECOVERY.name {
+        if self.invariant != Rule::Recovery {
             self.try_edit(|scenario| scenario.expect.recovery_phase = None);
         }
     }
@@ -438,7 +438,7 @@ impl Shrinker<'_> {
                 let changes_goal = candidate.steps.drain(from..to).any(|step| {
                     step.id.starts_with(LOST) || has_exit && RESTARTED.contains(&step.id.as_str())
                 });
-                let is_needed = changes_goal && self.invariant == RECOVERY.name;
+                let is_needed = changes_goal && self.invariant == Rule::Recovery;
                 // After a removal, the next chunk starts at the same index.
                 if is_needed || !self.try_candidate(candidate) {
                     from += size;
@@ -452,7 +452,7 @@ impl Shrinker<'_> {
     fn remove_aftermath(&mut self, executed: &[ExecutedStep]) {
         let at = self.violation.at;
         let end = Duration::from_secs(at.as_secs() + 1);
-        if self.invariant == RECOVERY.name || end >= self.best.duration.value {
+        if self.invariant == Rule::Recovery || end >= self.best.duration.value {
             return;
         }
         self.try_edit(|scenario| {

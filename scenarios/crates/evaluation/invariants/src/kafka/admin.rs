@@ -51,7 +51,7 @@ declare_invariant! {
     /// Concurrent commands for the same topic are not evaluated, because one may undo the other. A
     /// command that failed may still be executed at any later time.
     CommandEffects {
-        name: "admin-command-takes-effect",
+        id: AdminCommandTakesEffect,
         rule: "A successful admin command is reflected in the metadata.",
         subscription: Kafka(CommandStarted(..) | CommandSucceeded(_)),
         exemptions: [ForeignBrokers],
@@ -213,7 +213,7 @@ declare_invariant! {
     ///
     /// Example bug: a new controller does not resume the operations that its predecessor started.
     OperationCompletion {
-        name: "admin-operation-completes",
+        id: AdminOperationCompletes,
         rule: "Reassignments and topic deletions complete within a time limit.",
         subscription: Ticks,
         exempt_during: [Faulted, LostMetadata],
@@ -289,7 +289,7 @@ declare_invariant! {
     /// In ZooKeeper mode, the controller sends the StopReplica and UpdateMetadata requests only
     /// once (KIP-550), so a broker is skipped if it re-registers or if the controller changes.
     BrokerCleanup {
-        name: "moved-replica-removed",
+        id: MovedReplicaRemoved,
         rule: "Brokers remove reassigned replicas and deleted topics within a time limit.",
         subscription: Kafka(
             ControlApplied(_)
@@ -470,7 +470,7 @@ declare_invariant! {
     /// In ZooKeeper mode, replicas learn of a config change through a change notification. The
     /// broker that handles the change may fail before it writes that notification.
     ConfigPropagation {
-        name: "topic-config-takes-effect",
+        id: TopicConfigTakesEffect,
         rule: "A topic config takes effect on all replicas within a time limit.",
         subscription: Kafka(LogConfigured(..) | ConfigAnnounced),
         exempt_during: [Faulted],
@@ -557,7 +557,7 @@ declare_invariant! {
     /// Otherwise a rolling restart causes client outages. Example bug: the controller skips one of
     /// the broker's partitions.
     LeadershipHandover {
-        name: "controlled-shutdown-hands-over",
+        id: ControlledShutdownHandsOver,
         rule: "A controlled shutdown transfers leadership to in-sync replicas.",
         subscription: Kafka(ShutdownBegan(_) | ShutdownAnswered(_)),
     }

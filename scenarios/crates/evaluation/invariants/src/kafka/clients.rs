@@ -22,7 +22,7 @@ declare_invariant! {
     /// Applications store the offsets of acknowledged records in databases and other topics.
     /// Example bug: the leader returns the offset after the batch.
     AckedOffset {
-        name: "acknowledged-offset",
+        id: AcknowledgedOffset,
         rule: "Acknowledged records are stored at the offset returned to the producer.",
         subscription: Kafka(AckSent { .. } | AckReceived(_)),
     }
@@ -99,7 +99,7 @@ declare_invariant! {
     /// Example bug: the producer requeues a failed batch behind the waiting batches and retries it
     /// later.
     ProducerOrder {
-        name: "producer-order",
+        id: ProducerOrder,
         rule: "With one request in flight, a producer's records are stored in send order.",
         subscription: Kafka(AckReceived(_)),
     }
@@ -133,7 +133,7 @@ declare_invariant! {
     ///
     /// Example bug: the leader appends a batch again when the producer retries it.
     OnceInOrder {
-        name: "idempotent-once-in-order",
+        id: IdempotentOnceInOrder,
         rule: "An idempotent producer's records are stored exactly once and in order.",
         subscription: Kafka(AckReceived(_)),
     }
@@ -200,7 +200,7 @@ declare_invariant! {
     /// Only first attempts are evaluated, because an earlier attempt of a retried batch may have
     /// succeeded.
     RefusedBatches {
-        name: "refused-batch-appended",
+        id: RefusedBatchAppended,
         rule: "Rejected batches are not in the log.",
         subscription: Kafka(BatchRefused { .. }),
     }
@@ -251,7 +251,7 @@ declare_invariant! {
     /// leader remembers only the producer's last batch. A producer snapshot does store only the
     /// last batch, so batches from before a restart or truncation are not evaluated.
     RefusalReasons {
-        name: "batch-wrongly-refused",
+        id: BatchWronglyRefused,
         rule: "Batches are rejected only with an error that applies to them.",
         subscription: Kafka(BatchRefused { .. } | ReplicaOpened(..) | Truncated { .. }),
         exemptions: [ClockMoved],
@@ -383,7 +383,7 @@ declare_invariant! {
     /// Records above the high watermark may still be truncated. Example bug: consumers can read up
     /// to the log end offset.
     ReadBelowHighWatermark {
-        name: "read-below-high-watermark",
+        id: ReadBelowHighWatermark,
         rule: "Consumers receive only records below the high watermark.",
         subscription: Kafka(Consumed(_) | PositionSet { .. }),
     }
@@ -427,7 +427,7 @@ declare_invariant! {
     ///
     /// Example bug: a batch is delivered twice.
     ConsumerOrder {
-        name: "consumer-order",
+        id: ConsumerOrder,
         rule: "A consumer receives records in offset order.",
         subscription: Kafka(Consumed(_)),
     }
@@ -460,7 +460,7 @@ declare_invariant! {
     /// Example bug: the consumer advances its position past the records in a fetch response and
     /// then discards the response.
     ConsumerGaps {
-        name: "consumer-skips-record",
+        id: ConsumerSkipsRecord,
         rule: "Consumers never skip committed records.",
         subscription: Kafka(Consumed(_)),
     }
@@ -494,7 +494,7 @@ declare_invariant! {
     /// returns OFFSET_OUT_OF_RANGE for an offset that exists. Group members start from the group's
     /// committed offset, so only their offset resets are evaluated, not their starting positions.
     ConsumerPositions {
-        name: "consumer-position",
+        id: ConsumerPosition,
         rule: "Consumers start at the beginning or end of the log, and valid positions are never \
              reset.",
         subscription: Kafka(PositionSet { .. } | PositionRejected { .. }),
@@ -571,7 +571,7 @@ declare_invariant! {
     /// violation if the consumer has read all records and, when it sent the request, its partitions
     /// had been stable for the failover time (the session timeout, two ZooKeeper ticks and 5 s).
     FetchWait {
-        name: "fetch-answered-in-time",
+        id: FetchAnsweredInTime,
         rule: "A healthy broker responds to a fetch on time, even if it has no records.",
         subscription: Kafka(FetchTimedOut(_)),
         exempt_during: [Faulted, LostMetadata],
@@ -644,7 +644,7 @@ declare_invariant! {
     /// after an unclean leader election, or if the last in-sync replica loses the data on its disk.
     /// A scenario must explicitly allow either kind of loss.
     RepeatableReads {
-        name: "consumed-record-changed",
+        id: ConsumedRecordChanged,
         rule: "A record never changes after it has been consumed.",
         subscription: Kafka(Consumed(_)),
     }

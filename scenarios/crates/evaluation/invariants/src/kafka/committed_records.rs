@@ -61,7 +61,7 @@ declare_invariant! {
     /// `unclean-election`, or `disk-loss` if the elected in-sync replica had lost data from its
     /// disk.
     LeaderCompleteness {
-        name: "committed-record-lost",
+        id: CommittedRecordLost,
         rule: "A new leader has all records that were acknowledged with acks=all.",
         subscription: Kafka(RecordsLost { .. }),
     }
@@ -118,7 +118,7 @@ declare_invariant! {
     /// `committed-record-lost`. To reproduce such a loss, disconnect a leader from ZooKeeper and
     /// keep producing to it with acks=1.
     AcksOne {
-        name: "acks-one-record-lost",
+        id: AcksOneRecordLost,
         rule: "Records acknowledged with acks=1 are lost only above the high watermark.",
         subscription: Kafka(RecordsLost { .. }),
     }
@@ -164,7 +164,7 @@ declare_invariant! {
     /// leader. A replica is skipped if it lost data from its disk while it was in the ISR, or if a
     /// reassignment has replaced it.
     IsrCompleteness {
-        name: "isr-has-committed-records",
+        id: IsrHasCommittedRecords,
         rule: "Every replica in the ISR has all records below the high watermark.",
         subscription: Kafka(
             HighWatermarkMoved { as_leader: true, .. }
@@ -202,7 +202,7 @@ declare_invariant! {
     /// This is the same rule as `isr-has-committed-records`, applied to the leader's in-memory ISR
     /// instead of the ISR stored in the cluster metadata.
     LeaderIsrCompleteness {
-        name: "leader-isr-has-committed-records",
+        id: LeaderIsrHasCommittedRecords,
         rule: "Every replica in the leader's ISR has all records below the high watermark.",
         subscription: Kafka(
             HighWatermarkMoved { as_leader: true, .. }
@@ -263,7 +263,7 @@ declare_invariant! {
     /// Uncommitted records may still be truncated. Example bug: the leader responds to a
     /// multi-partition produce request as soon as the first partition is replicated.
     CommittedAcks {
-        name: "acknowledged-before-committed",
+        id: AcknowledgedBeforeCommitted,
         rule: "With acks=all, only committed records are acknowledged.",
         subscription: Kafka(AckSent { .. }),
     }
@@ -298,7 +298,7 @@ declare_invariant! {
     /// accepts fetches from such a replica (KAFKA-6880, KAFKA-9338); the leader compares the
     /// follower's position with a stale high watermark (KAFKA-7128).
     JoiningReplicas {
-        name: "isr-joined-too-early",
+        id: IsrJoinedTooEarly,
         rule: "A replica joins the ISR only in the leader's epoch and with all committed records.",
         subscription: Kafka(IsrExpansionRequested { .. }),
     }
@@ -437,7 +437,7 @@ declare_invariant! {
     /// bug: the leader uses the smallest log end offset of its followers without considering its
     /// previous high watermark.
     HighWatermarkOrder {
-        name: "high-watermark-order",
+        id: HighWatermarkOrder,
         rule: "The high watermark never decreases under the same leader, and stays within the log.",
         subscription: Kafka(RoleChanged(..) | HighWatermarkMoved { .. }),
     }
@@ -488,7 +488,7 @@ declare_invariant! {
     /// Example bug: a follower truncates to its local high watermark, which always lags slightly
     /// behind the leader's (KAFKA-1211).
     CommittedTruncation {
-        name: "committed-record-truncated",
+        id: CommittedRecordTruncated,
         rule: "In-sync replicas never truncate committed records.",
         subscription: Kafka(Truncated { .. }),
         exempt_during: [LostMetadata],
@@ -535,7 +535,7 @@ declare_invariant! {
     /// Otherwise records could be committed that a future leader does not have. Example bug: the
     /// leader removes a slow follower from its ISR without updating ZooKeeper.
     MaximalIsr {
-        name: "leader-waits-for-isr",
+        id: LeaderWaitsForIsr,
         rule: "A leader waits for every replica that the cluster metadata lists in the ISR.",
         subscription: Kafka(LeaderIsrChanged(_) | PartitionStateChanged { .. }),
         exempt_during: [LostMetadata],
@@ -607,7 +607,7 @@ declare_invariant! {
     /// a completed reassignment before it is stored, and then applies the cap of the target
     /// replicas.
     MinInSyncReplicas {
-        name: "min-insync-replicas",
+        id: MinInsyncReplicas,
         rule: "acks=all requires at least `min.insync.replicas` in-sync replicas.",
         subscription: Kafka(
             RoleChanged(..) | LeaderIsrChanged(_) | LogConfigured(..) | AckSent { .. }
@@ -688,7 +688,7 @@ declare_invariant! {
     /// were never committed (KAFKA-5634). Example bug: retention deletes by age alone while a
     /// follower is lagging.
     CommittedRetention {
-        name: "uncommitted-record-deleted",
+        id: UncommittedRecordDeleted,
         rule: "Retention never deletes uncommitted records.",
         subscription: Kafka(LogStartMoved { .. }),
     }
@@ -726,7 +726,7 @@ declare_invariant! {
     /// The log's size is estimated generously from the simulated producers' records. Not evaluated
     /// if the config has just changed, or if the broker's clock is wrong.
     RetentionTime {
-        name: "retention-time",
+        id: RetentionTime,
         rule: "Retention never deletes records early.",
         subscription: Kafka(Appended { as_leader: true, .. } | LogStartMoved { .. }),
         exemptions: [ClockMoved],

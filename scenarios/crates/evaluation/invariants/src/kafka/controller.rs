@@ -25,7 +25,7 @@ declare_invariant! {
     /// Example bug: a new controller reuses its predecessor's epoch. `epoch-fencing` verifies that
     /// no broker accepts an older epoch than it has already seen.
     OneControllerPerEpoch {
-        name: "one-controller-per-epoch",
+        id: OneControllerPerEpoch,
         rule: "Two controllers never share an epoch.",
         subscription: Kafka(ControlSent { .. } | ControlApplied(_)),
     }
@@ -81,7 +81,7 @@ declare_invariant! {
     /// A replaced controller must also resign, at the latest once it has been connected to
     /// ZooKeeper for the failover time (the session timeout, two ZooKeeper ticks and 5 s).
     ControllerEpochs {
-        name: "newest-controller-decides",
+        id: NewestControllerDecides,
         rule: "Each new controller gets a new epoch, and only the newest controller changes \
              metadata.",
         subscription: Kafka(PartitionStateChanged { .. } | ControllerChanged(_)),
@@ -180,7 +180,7 @@ declare_invariant! {
     /// Manual assignments are not evaluated. An assignment is compared with every list of
     /// registered brokers from the last 30 s, because it may be based on a slightly stale list.
     ReplicaDistribution {
-        name: "replica-placement",
+        id: ReplicaPlacement,
         rule: "The replicas of a new topic are distributed evenly across the brokers.",
         subscription: Kafka(AssignmentChanged { .. }),
     }
@@ -355,7 +355,7 @@ declare_invariant! {
     /// Keys are mapped to partitions by partition number, and existing records are not moved.
     /// Example bug: adding partitions replaces the topic's entire assignment.
     PartitionGrowth {
-        name: "partitions-keep-replicas",
+        id: PartitionsKeepReplicas,
         rule: "Topics never lose partitions, and partitions keep their replicas.",
         subscription: Kafka(
             AssignmentChanged { .. } | ReassignmentStarted { .. } | ControllerActed { .. }
@@ -437,7 +437,7 @@ declare_invariant! {
     /// its replicas once it has been healthy for the failover time (the session timeout, two
     /// ZooKeeper ticks and 5 s) plus one request timeout.
     TopicDeletion {
-        name: "topic-stays-deleted",
+        id: TopicStaysDeleted,
         rule: "A deleted topic leaves no data behind and never reappears.",
         subscription: Kafka(ReplicaOpened(..) | RoleChanged(..) | TopicDeletionCompleted(_)),
         exempt_during: [Faulted, LostMetadata],
@@ -551,7 +551,7 @@ declare_invariant! {
     /// Otherwise moving a partition leaves its records on fewer replicas, or on none. Example bug:
     /// the reassignment completes without waiting for the new replicas to join the ISR.
     ReassignmentOrder {
-        name: "reassignment-keeps-old-replicas",
+        id: ReassignmentKeepsOldReplicas,
         rule: "A reassignment keeps the old replicas until the new ones are in sync.",
         subscription: Kafka(
             ReassignmentStarted { .. }

@@ -18,7 +18,7 @@ declare_invariant! {
     /// Otherwise a reassignment delays every acks=all write. Example bug: the leader throttles all
     /// followers of a partition in the throttled replica list.
     ThrottledFollowers {
-        name: "throttle-spares-isr",
+        id: ThrottleSparesIsr,
         rule: "A leader throttles only followers that are not in its ISR.",
         subscription: Kafka(FollowerThrottled { .. }),
     }
@@ -50,7 +50,7 @@ declare_invariant! {
     /// from a follower that is not replicating. Example bug: the leader selects the replica by rack
     /// alone.
     ReadReplicas {
-        name: "read-replica-in-sync",
+        id: ReadReplicaInSync,
         rule: "Consumers are redirected only to in-sync followers.",
         subscription: Kafka(ReadReplicaSelected { .. }),
     }

@@ -35,7 +35,7 @@ declare_invariant! {
     /// Otherwise records are processed twice. Example bugs: the coordinator loads the first commit
     /// instead of the last; the members' partition ranges overlap.
     GroupProgress {
-        name: "group-commits-and-owners",
+        id: GroupCommitsAndOwners,
         rule: "A group keeps its committed offsets, and each partition has one owner per \
              generation.",
         subscription: Kafka(
@@ -227,7 +227,7 @@ declare_invariant! {
     /// Only persisted generations count, because a new coordinator reuses a generation that its
     /// predecessor started but did not persist.
     GenerationFencing {
-        name: "group-generations",
+        id: GroupGenerations,
         rule: "Group generations increase, and members of older generations cannot commit.",
         subscription: Kafka(GroupChanged { .. }),
         exemptions: [CorruptDisk, LostRecords],
@@ -279,7 +279,7 @@ declare_invariant! {
     /// Two coordinators would split the group. Example bug: a broker keeps its groups loaded after
     /// it becomes a follower.
     CoordinatorLeads {
-        name: "one-group-coordinator",
+        id: OneGroupCoordinator,
         rule: "Only the leader of a group's offsets partition acts as its coordinator.",
         subscription: Kafka(GroupChanged { .. } | RoleChanged(..) | ControlApplied(_)),
     }
@@ -330,7 +330,7 @@ declare_invariant! {
     /// Otherwise a consumer that rarely commits would lose its position at the next rebalance
     /// (KAFKA-4682). Example bug: retention is measured from the commit time.
     OffsetRetention {
-        name: "active-offsets-expired",
+        id: ActiveOffsetsExpired,
         rule: "A group's offsets do not expire while it has members.",
         subscription: Kafka(GroupChanged { .. } | GroupsLoaded { .. }),
         exemptions: [ClockMoved],
@@ -420,7 +420,7 @@ declare_invariant! {
     /// Example bugs: the session expires early; the removed member's partitions are left without a
     /// consumer.
     MemberSessions {
-        name: "member-session",
+        id: MemberSession,
         rule: "An unresponsive member is removed only after its session timeout, and the group \
              rebalances.",
         subscription: Kafka(GroupChanged { .. }),
@@ -506,7 +506,7 @@ declare_invariant! {
     /// Otherwise the member consumes nothing for `max.poll.interval.ms`. Example bug: the
     /// coordinator discards pending requests when it unloads their group.
     JoinResponses {
-        name: "join-group-answered",
+        id: JoinGroupAnswered,
         rule: "JoinGroup gets a response when the rebalance ends or the coordinator resigns.",
         subscription: Kafka(GroupChanged { .. } | JoinAnswered { .. }),
         exempt_during: [Faulted],
@@ -591,7 +591,7 @@ declare_invariant! {
     /// added while it was down. With the consumer protocol, the coordinator assigns the partitions
     /// instead.
     AllPartitionsAssigned {
-        name: "group-reads-all-partitions",
+        id: GroupReadsAllPartitions,
         rule: "A group assigns every partition that its members know about.",
         subscription: Kafka(
             GroupChanged { .. } | Assigned { .. } | PartitionsFound { .. } | HeartbeatAnswered(_)
@@ -705,7 +705,7 @@ declare_invariant! {
     /// the coordinator keeps the offsets. In Kafka, the offsets do survive if the group has no
     /// coordinator at the time of the deletion.
     OffsetsGoWithTopic {
-        name: "offsets-go-with-topic",
+        id: OffsetsGoWithTopic,
         rule: "A coordinator never returns offsets for a topic that it knows was deleted.",
         subscription: Kafka(GroupChanged { .. } | GroupsLoaded { .. } | TopicUnlisted(..)),
     }
@@ -788,7 +788,7 @@ declare_invariant! {
     /// survive if the group had no coordinator at the time of the deletion, or if the group commits
     /// them again.
     GroupGaps {
-        name: "group-skips-record",
+        id: GroupSkipsRecord,
         rule: "A group skips only records that retention or compaction has removed.",
         subscription: Ticks,
         exemptions: [CorruptDisk, LostRecords, DeletedTopic, Guests],

@@ -21,7 +21,7 @@ declare_invariant! {
     /// 5 s), one inter-broker request timeout, and the time for which leaders batch their ISR
     /// changes. Batching takes up to 60 s while other partitions keep changing.
     MetadataPropagation {
-        name: "metadata-reaches-brokers",
+        id: MetadataReachesBrokers,
         rule: "All brokers learn of leader and ISR changes within a time limit.",
         subscription: Kafka(MetadataUpdated(..)),
         exempt_during: [Faulted, LostMetadata],

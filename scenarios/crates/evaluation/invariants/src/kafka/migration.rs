@@ -19,7 +19,7 @@ declare_invariant! {
     /// leaders, epochs and ISRs. Until then, the KRaft controller must not delete any topic.
     /// Example bug: the migration omits topic configs.
     MetadataCopy {
-        name: "migration-copies-everything",
+        id: MigrationCopiesEverything,
         rule: "The metadata that KRaft takes over is identical to the metadata in ZooKeeper.",
         subscription: Kafka(OwnerChanged | TopicRemoved(_)),
     }
@@ -62,7 +62,7 @@ declare_invariant! {
     /// The time limit is the failover time (the session timeout, two ZooKeeper ticks and 5 s) plus
     /// the migration driver's longest retry interval.
     DualWrite {
-        name: "dual-write-keeps-up",
+        id: DualWriteKeepsUp,
         rule: "Until a migration is finalized, every metadata change is also written to ZooKeeper.",
         subscription: Ticks,
         exempt_during: [Faulted, LostMetadata],
@@ -142,7 +142,7 @@ declare_invariant! {
     /// After finalization, a ZooKeeper-mode broker receives no more updates, although it can still
     /// be elected leader.
     Finalization {
-        name: "finalized-after-brokers",
+        id: FinalizedAfterBrokers,
         rule: "A migration is finalized only when no broker is in ZooKeeper mode.",
         subscription: Kafka(RecordCommitted(..)),
     }
@@ -186,7 +186,7 @@ declare_invariant! {
     /// controller would be unable to elect a leader for such a partition, and the problem would not
     /// surface until the next failure.
     Rollback {
-        name: "rollback-keeps-metadata",
+        id: RollbackKeepsMetadata,
         rule: "After a rollback, ZooKeeper has all metadata and the controller can elect leaders.",
         subscription: Kafka(OwnerChanged),
     }

@@ -21,7 +21,7 @@ declare_invariant! {
     /// Example bugs: the last replica is removed from the ISR; a broker outside the ISR is made
     /// leader.
     LeaderInIsr {
-        name: "leader-in-isr",
+        id: LeaderInIsr,
         rule: "The leader is in the ISR, and the ISR contains only assigned replicas.",
         subscription: Kafka(PartitionStateChanged { .. }),
     }
@@ -69,7 +69,7 @@ declare_invariant! {
     /// their logs cannot be reconciled. Example bug: a broker keeps appending after it becomes a
     /// follower.
     OneLeaderPerEpoch {
-        name: "one-leader-per-epoch",
+        id: OneLeaderPerEpoch,
         rule: "Two leaders never share an epoch.",
         subscription: Kafka(Appended { as_leader: true, .. } | TopicRemoved(_)),
     }
@@ -152,7 +152,7 @@ declare_invariant! {
     /// Requests may arrive late, twice, or from a replaced controller, and only epochs identify
     /// them as stale. Example bug: a broker accepts every control request.
     EpochFencing {
-        name: "epoch-fencing",
+        id: EpochFencing,
         rule: "Epochs never decrease, and brokers ignore stale requests.",
         subscription: Kafka(
             RoleChanged(..) | ControlSent { .. } | ControlApplied(_) | PartitionStateChanged { .. }
@@ -252,7 +252,7 @@ declare_invariant! {
     /// Brokers ignore a LeaderAndIsr request for an epoch that they have already seen. Example bug:
     /// the controller changes the leader or shrinks the ISR without bumping the epoch.
     NewLeaderEpochs {
-        name: "leader-epoch-bump",
+        id: LeaderEpochBump,
         rule: "The controller bumps the leader epoch for every change that a leader must act on.",
         subscription: Kafka(PartitionStateChanged { .. } | IsrShrinkRequested(_)),
         exempt_during: [LostMetadata],
@@ -310,7 +310,7 @@ declare_invariant! {
     /// harmless only because its followers stop fetching from it. Example bug: the stale leader
     /// shrinks its ISR without updating ZooKeeper.
     StaleLeader {
-        name: "stale-leader-commits",
+        id: StaleLeaderCommits,
         rule: "A replaced leader never commits records that an in-sync replica lacks.",
         subscription: Kafka(RoleChanged(..) | HighWatermarkMoved { as_leader: true, .. }),
         exemptions: [LostRecords],
@@ -396,7 +396,7 @@ declare_invariant! {
     /// Example bug: the controller elects the first live replica. A leader change without an epoch
     /// bump also counts as an election.
     LeaderFromIsr {
-        name: "leader-from-isr",
+        id: LeaderFromIsr,
         rule: "New leaders come from the ISR, unless unclean elections are allowed.",
         subscription: Kafka(LedFromOutsideIsr { .. }),
     }

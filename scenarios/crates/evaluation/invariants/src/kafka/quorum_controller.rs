@@ -42,7 +42,7 @@ declare_invariant! {
     /// Such a broker would block acks=all writes, and would not be removed from the ISR when it
     /// dies. Example bug: the controller accepts any ISR that a leader proposes (KIP-841).
     ActiveIsrMembers {
-        name: "fenced-broker-in-isr",
+        id: FencedBrokerInIsr,
         rule: "Brokers that are fenced or shutting down are not in any ISR.",
         subscription: Kafka(PartitionStateChanged { .. } | RecordCommitted(..)),
     }
@@ -98,7 +98,7 @@ declare_invariant! {
     /// only once records are actually missing. Example bug: the controller never removes a replica
     /// from the ELR.
     EligibleReplicas {
-        name: "eligible-replicas-are-complete",
+        id: EligibleReplicasAreComplete,
         rule: "A replica stays in the ELR only while it is guaranteed to have all committed \
              records.",
         subscription: Kafka(PartitionStateChanged { .. } | RecordCommitted(..) | BeganServing(_)),
@@ -163,7 +163,7 @@ declare_invariant! {
     /// Only the epoch distinguishes a dead process's late requests from its successor's requests.
     /// Example bug: a new registration keeps the previous registration's epoch.
     BrokerEpochs {
-        name: "broker-epochs",
+        id: BrokerEpochs,
         rule: "A broker registers with a new epoch, and serves only once it is unfenced.",
         subscription: Kafka(RecordCommitted(..) | BeganServing(_)),
         exempt_during: [LostMetadata],
@@ -248,7 +248,7 @@ declare_invariant! {
     /// controller does not start new sessions for the brokers. `partition-gets-leader` and
     /// `isr-follows-replicas` verify that brokers are not fenced too late.
     BrokerSessions {
-        name: "broker-fenced-early",
+        id: BrokerFencedEarly,
         rule: "A broker is not fenced before its session has timed out.",
         subscription: Kafka(ControllerActed { .. }),
     }
@@ -301,7 +301,7 @@ declare_invariant! {
     /// disappear, or a leader could use an ISR that no other node knows about. Example bug: the
     /// controller responds as soon as the records are appended.
     CommittedResponses {
-        name: "controller-answers-after-commit",
+        id: ControllerAnswersAfterCommit,
         rule: "The controller responds to a request only after the resulting records are committed.",
         subscription: Kafka(ControllerActed { .. }),
     }
@@ -333,7 +333,7 @@ declare_invariant! {
     /// bugs: the controller writes them at every activation; they are never written if the first
     /// leader fails (KAFKA-20839).
     BootstrapRecords {
-        name: "bootstrap-records-once",
+        id: BootstrapRecordsOnce,
         rule: "The metadata log starts with the bootstrap records and contains them only once.",
         subscription: Kafka(RecordCommitted(..)),
         exempt_during: [LostMetadata],
@@ -380,7 +380,7 @@ declare_invariant! {
     /// committed records. Example bug: the controller elects the last known leader although the ELR
     /// is not empty.
     LastingEligibility {
-        name: "eligible-replicas-stay",
+        id: EligibleReplicasStay,
         rule: "Replicas remain eligible to lead while the ISR is too small to commit records.",
         subscription: Kafka(RecordCommitted(..)),
         exempt_during: [LostMetadata],
@@ -465,7 +465,7 @@ declare_invariant! {
     /// later state and stopped waiting for that replica. Example bug: the controller compares only
     /// the leader epoch.
     PartitionEpochFencing {
-        name: "partition-epoch-fencing",
+        id: PartitionEpochFencing,
         rule: "The controller rejects ISR changes with a stale partition epoch.",
         subscription: Kafka(ControllerActed { .. }),
         exempt_during: [LostMetadata],

@@ -20,7 +20,7 @@ declare_invariant! {
     /// writes. Example bugs: the leader uses a different limit; the ISR expiration task is not
     /// rescheduled. A violation is exempt if a shift of the leader's clock explains it.
     ReplicaLag {
-        name: "replica-lag-time",
+        id: ReplicaLagTime,
         rule: "Lagging followers leave the ISR after `replica.lag.time.max.ms`, and no earlier.",
         subscription: Kafka(
             Appended { as_leader: true, .. }

@@ -27,7 +27,7 @@ declare_invariant! {
     /// is not evaluated. A batch whose epoch was changed by disk corruption counts as the same
     /// batch.
     ReplicaAgreement {
-        name: "replicas-agree",
+        id: ReplicasAgree,
         rule: "Replicas hold the same records below their high watermarks.",
         subscription: Kafka(Diverged { .. }),
     }
@@ -96,7 +96,7 @@ declare_invariant! {
     /// permanently see different records at the same offset. Example bug: a former leader appends
     /// in the new leader's epoch.
     LogMatching {
-        name: "log-matching",
+        id: LogMatching,
         rule: "Batches with the same epoch and offset are identical on all replicas.",
         subscription: Kafka(Appended { .. }),
     }
@@ -150,7 +150,7 @@ declare_invariant! {
     /// Epochs that were changed by disk corruption are ignored: the checksum does not cover them,
     /// so they spread to replicas that fetch the batch.
     LeaderEpochOrder {
-        name: "leader-epoch-cache",
+        id: LeaderEpochCache,
         rule: "Epochs never decrease within a log, and the epoch cache records where each one \
              starts.",
         subscription: Kafka(ReplicaOpened(..) | Appended { .. } | Truncated { .. }),
@@ -282,7 +282,7 @@ declare_invariant! {
     /// imply that anything was flushed, because deleting records advances the recovery point
     /// without an fsync.
     LogRecovery {
-        name: "flushed-record-lost",
+        id: FlushedRecordLost,
         rule: "A recovered log contains every flushed record.",
         subscription: Kafka(ReplicaOpened(..) | LogStartMoved { .. }),
     }
@@ -392,7 +392,7 @@ declare_invariant! {
     /// recovery point is not compared with the segments written since. Likewise, the first
     /// checkpoint after a replica is deleted may contain the deleted replica's high watermark.
     Checkpoints {
-        name: "checkpoint-ahead-of-log",
+        id: CheckpointAheadOfLog,
         rule: "Checkpoints are never ahead of the log.",
         subscription: Kafka(CheckpointWritten { .. } | Truncated { .. } | ReplicaDeleted(_)),
         exemptions: [IgnoredSyncs],
@@ -570,7 +570,7 @@ declare_invariant! {
     /// leader change, a replica does not wait for an fsync that is in progress, and after a restart
     /// it does not sync data that is still in the page cache.
     FlushBeforeAck {
-        name: "flush-before-ack",
+        id: FlushBeforeAck,
         rule: "If brokers flush after every record, acknowledged records are on disk.",
         subscription: Kafka(AckSent { .. } | Appended { .. }),
         exemptions: [IgnoredSyncs],
@@ -645,7 +645,7 @@ declare_invariant! {
     /// Example bug: the broker uses the checkpointed high watermark although the log has become
     /// shorter (KAFKA-9491).
     RecoveredHighWatermark {
-        name: "recovered-high-watermark",
+        id: RecoveredHighWatermark,
         rule: "After a restart, every high watermark is within its log.",
         subscription: Kafka(ReplicaOpened(..)),
     }
@@ -679,7 +679,7 @@ declare_invariant! {
     /// Brokers do not verify checksums on reads, so a corrupt batch that survives recovery is sent
     /// to clients. Example bug: recovery keeps a torn batch at the end of a log.
     RecordChecksums {
-        name: "corrupt-batch-served",
+        id: CorruptBatchServed,
         rule: "Consumers never receive corrupt batches.",
         subscription: Kafka(CorruptBatch { .. }),
         exemptions: [CorruptDisk],
@@ -717,7 +717,7 @@ declare_invariant! {
     /// decision long after the controller has reversed it, so partitions that were ever deleted or
     /// reassigned are not evaluated.
     LogDeletion {
-        name: "assigned-log-deleted",
+        id: AssignedLogDeleted,
         rule: "A broker keeps the logs of the partitions that are assigned to it.",
         subscription: Kafka(ReplicaDeleted(_) | ReassignmentStarted { .. }),
         exempt_during: [LostMetadata],

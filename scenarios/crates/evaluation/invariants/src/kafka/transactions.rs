@@ -77,7 +77,7 @@ declare_invariant! {
     /// Example bugs: the consumer can read beyond the last stable offset; the fetch response omits
     /// the aborted transactions.
     ReadCommitted {
-        name: "read-committed",
+        id: ReadCommitted,
         rule: "With read_committed, consumers receive exactly the committed transactions.",
         subscription: Kafka(Filtered { .. }),
         exemptions: [CorruptDisk, LostRecords],
@@ -152,7 +152,7 @@ declare_invariant! {
     /// before 4.0 violate this invariant if a duplicate EndTxn request is delayed until the
     /// producer's next transaction (KAFKA-17754, KIP-890).
     Atomicity {
-        name: "transaction-is-atomic",
+        id: TransactionIsAtomic,
         rule: "A transaction has the same outcome in every partition and for its producer.",
         subscription: Kafka(TransactionEnded(_)),
         exemptions: [CorruptDisk, LostRecords],
@@ -227,7 +227,7 @@ declare_invariant! {
     /// Fencing makes it safe to replace a process that only appears to be dead. Example bug: the
     /// coordinator ignores the epoch in EndTxn.
     ZombieFencing {
-        name: "zombie-is-fenced",
+        id: ZombieIsFenced,
         rule: "A fenced producer can neither commit nor append.",
         subscription: Kafka(TransactionEnded(_) | TransactionalAppend { .. }),
         exemptions: [ClockMoved, CorruptDisk, LostRecords],
@@ -317,7 +317,7 @@ declare_invariant! {
     /// Example bug: the latest record for an id is lost when a new coordinator loads the log or
     /// when the log is compacted.
     ProducerEpochs {
-        name: "transactional-id-state",
+        id: TransactionalIdState,
         rule: "Coordinators preserve a transactional id's state, and its epoch only increases.",
         subscription: Kafka(ProducerReplaced { .. } | RecordsLost { .. }),
         exemptions: [CorruptDisk, LostRecords],
@@ -376,7 +376,7 @@ declare_invariant! {
     /// ticks and 5 s), and one inter-broker request timeout. It applies while the partitions
     /// involved have enough healthy in-sync replicas.
     TransactionCompletion {
-        name: "transaction-ends-in-time",
+        id: TransactionEndsInTime,
         rule: "A transaction completes within a time limit, even if its producer is dead.",
         subscription: Ticks,
         exemptions: [ClockMoved, CorruptDisk, LostRecords],
@@ -433,7 +433,7 @@ declare_invariant! {
     /// Otherwise leaders would drop one producer's batches as duplicates of another's. Example bug:
     /// the producer id blocks of two brokers overlap.
     UniqueProducerIds {
-        name: "unique-producer-ids",
+        id: UniqueProducerIds,
         rule: "No producer id is allocated twice.",
         subscription: Kafka(ProducerIdGenerated { .. }),
         exempt_during: [LostMetadata],
@@ -469,7 +469,7 @@ declare_invariant! {
     /// of the next transaction. Example bugs: the coordinator does not resend a marker after an
     /// error or failover; it starts a new epoch without aborting the open transaction.
     MarkersBeforeCompletion {
-        name: "markers-before-completion",
+        id: MarkersBeforeCompletion,
         rule: "A transaction is complete only when all its partitions have their markers.",
         subscription: Kafka(TransactionStored(_)),
         exemptions: [CorruptDisk, LostRecords],
@@ -562,7 +562,7 @@ declare_invariant! {
     /// producer; the coordinator keeps the epoch, so the producer can commit the rest of its
     /// transaction.
     CoordinatorAborts {
-        name: "transaction-timeout",
+        id: TransactionTimeout,
         rule: "A transaction never times out early, and a timeout fences its producer.",
         subscription: Kafka(TransactionStored(_) | ProducerFenced { .. }),
         exemptions: [ClockMoved],
@@ -669,7 +669,7 @@ declare_invariant! {
     ///
     /// Not evaluated while a replaced coordinator is still responding to requests.
     FatalProducerErrors {
-        name: "producer-fails-for-a-reason",
+        id: ProducerFailsForAReason,
         rule: "A transactional producer that is not fenced never gets a fatal error.",
         subscription: Kafka(ProducerFenced { .. } | TransactionStored(_) | ProducerFailed { .. }),
         exemptions: [CorruptDisk, LostRecords],

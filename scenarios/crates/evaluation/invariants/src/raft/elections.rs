@@ -24,7 +24,7 @@ declare_invariant! {
     ///
     /// Example bug: a leader resumes its leadership after a restart.
     SingleQuorumLeader {
-        name: "one-quorum-leader-per-epoch",
+        id: OneQuorumLeaderPerEpoch,
         rule: "Each epoch of the controller quorum has at most one leader, elected by a majority.",
         subscription: Raft,
         exempt_during: [LostMetadata],
@@ -82,7 +82,7 @@ declare_invariant! {
     ///
     /// Example bug: votes are not persisted to `quorum-state`.
     DurableElectionState {
-        name: "one-vote-per-epoch",
+        id: OneVotePerEpoch,
         rule: "Epochs never decrease, and a controller votes at most once per epoch.",
         subscription: Raft,
         exempt_during: [LostMetadata],
@@ -157,7 +157,7 @@ declare_invariant! {
     ///
     /// Example bug: the leader accepts a second change while the first is still pending.
     SingleVoterChanges {
-        name: "one-voter-change-at-a-time",
+        id: OneVoterChangeAtATime,
         rule: "Voters are added or removed one at a time, through the metadata log.",
         subscription: Raft,
         exempt_during: [LostMetadata],
@@ -258,7 +258,7 @@ declare_invariant! {
     ///
     /// Example bug: a voter becomes a candidate when its pre-vote times out.
     PreVoteMajority {
-        name: "pre-vote-majority",
+        id: PreVoteMajority,
         rule: "With pre-vote, no election starts without a majority.",
         subscription: Raft,
         exempt_during: [LostMetadata],
@@ -307,7 +307,7 @@ declare_invariant! {
     ///
     /// Example bug: active followers grant pre-votes.
     StableLeadership {
-        name: "stable-quorum-leader",
+        id: StableQuorumLeader,
         rule: "With pre-vote, a leader keeps its leadership while a majority fetches from it.",
         subscription: Raft,
         exempt_during: [LostMetadata],

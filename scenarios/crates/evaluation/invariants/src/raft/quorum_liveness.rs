@@ -37,7 +37,7 @@ declare_invariant! {
     ///
     /// The time limit is twice the check-quorum timeout, plus 5 s for fetches that were in flight.
     IsolatedQuorumLeader {
-        name: "isolated-quorum-leader-resigns",
+        id: IsolatedQuorumLeaderResigns,
         rule: "A quorum leader that loses its majority resigns within a time limit.",
         subscription: Ticks,
         exempt_during: [Faulted],
@@ -84,7 +84,7 @@ declare_invariant! {
     /// The time limit is five election rounds. Controllers that have never had any metadata do not
     /// count, because their configuration may prevent them from forming a quorum.
     QuorumProgress {
-        name: "quorum-makes-progress",
+        id: QuorumMakesProgress,
         rule: "A connected majority of voters elects a leader and commits within a time limit.",
         subscription: Ticks,
         exempt_during: [Faulted, SlowQuorum, LostMetadata],
@@ -148,7 +148,7 @@ declare_invariant! {
     ///
     /// The time limit is two election rounds.
     VoterCatchUp {
-        name: "voter-catches-up",
+        id: VoterCatchesUp,
         rule: "A voter that can reach the leader catches up within a time limit.",
         subscription: Ticks,
         exempt_during: [Faulted, SlowQuorum, LostMetadata],

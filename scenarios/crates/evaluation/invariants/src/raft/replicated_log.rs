@@ -22,7 +22,7 @@ declare_invariant! {
     /// if a voter in a static quorum restarts with an empty disk and votes before it has caught up,
     /// or if the only voter loses power.
     QuorumLeaderCompleteness {
-        name: "committed-metadata-lost",
+        id: CommittedMetadataLost,
         rule: "A new quorum leader has all committed metadata.",
         subscription: Raft,
     }
@@ -85,7 +85,7 @@ declare_invariant! {
     ///
     /// Example bug: a follower sends its next fetch before it flushes.
     MajorityReachedHighWatermark {
-        name: "metadata-on-a-majority",
+        id: MetadataOnAMajority,
         rule: "Committed metadata is on the disks of a majority of the voters.",
         subscription: Raft,
         exempt_during: [LostMetadata],
@@ -138,7 +138,7 @@ declare_invariant! {
     ///
     /// Example bug: the leader commits records from earlier epochs by counting their replicas.
     MonotonicHighWatermark {
-        name: "metadata-high-watermark",
+        id: MetadataHighWatermark,
         rule: "The metadata high watermark only increases, and only in the leader's own epoch.",
         subscription: Raft,
         exempt_during: [LostMetadata],
@@ -185,7 +185,7 @@ declare_invariant! {
     ///
     /// Example bug: the leader ignores the last fetched epoch in fetch requests.
     MetadataLogMatching {
-        name: "metadata-log-matching",
+        id: MetadataLogMatching,
         rule: "Metadata logs that contain the same record are identical up to that record.",
         subscription: Raft,
         exempt_during: [LostMetadata],
@@ -235,7 +235,7 @@ declare_invariant! {
     ///
     /// Example bug: a replica clears its entire log when the log diverges.
     CommittedMetadataStays {
-        name: "committed-metadata-truncated",
+        id: CommittedMetadataTruncated,
         rule: "No node removes metadata that it knows to be committed.",
         subscription: Raft,
         exempt_during: [LostMetadata],
@@ -296,7 +296,7 @@ declare_invariant! {
     ///
     /// Example bug: retention deletes records that no snapshot contains.
     SnapshotAtLogStart {
-        name: "metadata-snapshot-at-log-start",
+        id: MetadataSnapshotAtLogStart,
         rule: "A metadata log starts at a snapshot of committed records.",
         subscription: Raft,
         exempt_during: [LostMetadata],
@@ -365,7 +365,7 @@ declare_invariant! {
     /// Example bug: a node skips a record after it loads a snapshot. Images are compared when a
     /// node writes a snapshot, activates its controller, or starts its broker.
     StateMachineSafety {
-        name: "metadata-image-matches-log",
+        id: MetadataImageMatchesLog,
         rule: "Every node's metadata image matches the committed records.",
         subscription: Kafka(RecordCommitted(..) | ImageUsed { .. } | ControllerActed { .. }),
         exempt_during: [LostMetadata],

@@ -444,7 +444,7 @@ fn offsets_are_retained_after_the_last_member_leaves() {
         let mut kafka = InvariantHarness::kafka();
         let only = ALL_INVARIANTS
             .iter()
-            .filter(|definition| definition.description.name == "active-offsets-expired");
+            .filter(|definition| definition.description.id == "active-offsets-expired");
         kafka.invariants = InvariantSet::new(only);
         kafka.state.kafka.limits.offsets_retention = Duration::from_secs(60);
         let emptied = GroupEvent::GenerationStarted { generation: 2, members: 0 };

@@ -81,7 +81,7 @@ impl InvariantHarness {
         let index = |name: &str| {
             ALL_INVARIANTS
                 .iter()
-                .position(|invariant| invariant.description.name == name)
+                .position(|invariant| invariant.description.id == name)
                 .expect("the invariant exists")
         };
         let invariants =
@@ -120,7 +120,7 @@ impl InvariantHarness {
     #[track_caller]
     fn expect(&mut self, invariants: &[&str]) {
         let failures = std::mem::take(&mut self.failures);
-        let ids: Vec<_> = failures.iter().map(|failure| failure.invariant.name).collect();
+        let ids: Vec<_> = failures.iter().map(|failure| failure.invariant.id).collect();
         assert_eq!(ids, invariants, "{failures:#?}");
     }
 
@@ -130,7 +130,7 @@ impl InvariantHarness {
         let losses = self.invariants.permissible_losses();
         let losses = losses
             .iter()
-            .map(|(invariant, loss)| (invariant.invariant.name, loss.cause, loss.records));
+            .map(|(invariant, loss)| (invariant.invariant.id, loss.cause, loss.records));
         assert_eq!(losses.collect::<Vec<_>>(), expected);
     }
 

@@ -37,7 +37,7 @@ declare_invariant! {
     /// A quorum must have the transaction when the client receives the reply, and the leader must
     /// still have it at the end of the run. `committed-write-lost` covers the time in between.
     LinearizableWrites {
-        name: "linearizable-writes",
+        id: LinearizableWrites,
         rule: "Acknowledged ZooKeeper writes are linearizable.",
         subscription: Clients,
     }
@@ -312,7 +312,7 @@ declare_invariant! {
     /// A client that moves to another server must not see older state. Example bug: a lagging
     /// server accepts a client that has already seen a later zxid.
     SessionOrder {
-        name: "session-reply-order",
+        id: SessionReplyOrder,
         rule: "Replies within a session are in order, and their zxids never decrease.",
         subscription: Clients,
     }
@@ -364,7 +364,7 @@ declare_invariant! {
     /// A read may be stale but must be consistent. Example bug: the server replies from a data tree
     /// that does not include all transactions up to the zxid in the reply.
     ConsistentReads {
-        name: "consistent-znode-reads",
+        id: ConsistentZnodeReads,
         rule: "A read returns the state at its zxid, including the session's own writes.",
         subscription: Clients,
     }
@@ -475,7 +475,7 @@ declare_invariant! {
     /// A leader that has not yet learned that it was replaced may still respond, because a sync
     /// does not require a quorum (ZOOKEEPER-1675).
     Syncs {
-        name: "sync-sees-committed",
+        id: SyncSeesCommitted,
         rule: "After a sync, a client sees everything that was committed before the sync.",
         subscription: ZooKeeper,
     }
@@ -518,7 +518,7 @@ declare_invariant! {
     /// Queues and fair locks rely on this. Example bug: the suffix is derived from the number of
     /// children, so it is reused after a child is deleted.
     SequentialZnodes {
-        name: "sequential-znodes-increase",
+        id: SequentialZnodesIncrease,
         rule: "The sequence numbers of sequential znodes only increase.",
         subscription: Clients,
     }
@@ -573,7 +573,7 @@ declare_invariant! {
     ///
     /// Example bug: when one operation fails, the preceding operations remain applied.
     MultiAtomicity {
-        name: "multi-is-atomic",
+        id: MultiIsAtomic,
         rule: "A multi operation is atomic.",
         subscription: ZooKeeper,
     }
@@ -629,7 +629,7 @@ declare_invariant! {
     ///
     /// Example bugs: the server checks the wrong permission; a znode inherits its parent's ACL.
     ReadOnlyZnodes {
-        name: "znode-permissions",
+        id: ZnodePermissions,
         rule: "A znode has the requested ACL, and a read-only znode never changes.",
         subscription: ZooKeeper,
     }
@@ -690,7 +690,7 @@ declare_invariant! {
     /// TTL znodes expire based on this timestamp, and Kafka uses it to purge change notifications.
     /// Example bug: the leader uses the monotonic clock.
     TransactionTimes {
-        name: "znode-times",
+        id: ZnodeTimes,
         rule: "Znode timestamps come from the leader's wall clock.",
         subscription: Servers,
         exemptions: [ClockMoved],

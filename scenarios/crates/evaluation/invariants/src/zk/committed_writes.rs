@@ -38,7 +38,7 @@ declare_invariant! {
     ///
     /// With `forceSync=no`, a write need not be synced, but its loss still violates the invariant.
     Durability {
-        name: "committed-write-lost",
+        id: CommittedWriteLost,
         rule: "Committed transactions are durable on a quorum and present on every new leader.",
         subscription: Servers,
     }
@@ -160,7 +160,7 @@ declare_invariant! {
     /// Packets between servers have no checksum, so a single bit flip in a proposal in transit
     /// violates this invariant.
     Integrity {
-        name: "zab-integrity",
+        id: ZabIntegrity,
         rule: "Every delivered transaction was proposed by a leader with the same content.",
         subscription: Servers,
     }
@@ -210,7 +210,7 @@ declare_invariant! {
     /// disk. This is evaluated only for versions that guarantee it (ZOOKEEPER-2872,
     /// ZOOKEEPER-4646).
     SyncBeforeAck {
-        name: "zookeeper-sync-before-ack",
+        id: ZooKeeperSyncBeforeAck,
         rule: "A server acknowledges a transaction only after syncing it to disk.",
         subscription: Servers,
     }
@@ -334,7 +334,7 @@ declare_invariant! {
     /// truncates its log but keeps a snapshot that contains the truncated transactions
     /// (ZOOKEEPER-4837).
     HistoryRecovery {
-        name: "zookeeper-recovers-history",
+        id: ZooKeeperRecoversHistory,
         rule: "A restarted server recovers exactly the history it had on disk.",
         subscription: Servers,
     }

@@ -16,7 +16,7 @@ declare_invariant! {
     /// Example bug: exactly half of the voters count as a quorum, so a four-server ensemble that is
     /// split evenly elects two leaders.
     OneLeaderAtATime {
-        name: "one-zookeeper-leader-at-a-time",
+        id: OneZooKeeperLeaderAtATime,
         rule: "Two servers never lead in the same epoch at the same time.",
         subscription: Servers,
     }
@@ -55,7 +55,7 @@ declare_invariant! {
     /// This invariant can fail while `one-zookeeper-leader-at-a-time` holds, for example if each
     /// half of the ensemble can elect a leader and the two halves run one after the other.
     OneLeaderEver {
-        name: "one-zookeeper-leader-per-epoch",
+        id: OneZooKeeperLeaderPerEpoch,
         rule: "An epoch never has more than one leader.",
         subscription: Servers,
     }
@@ -100,7 +100,7 @@ declare_invariant! {
     /// `currentEpoch` before that epoch's transactions are on disk, and loses power in between
     /// (ZOOKEEPER-4643).
     EpochOrder {
-        name: "zookeeper-epoch-order",
+        id: ZooKeeperEpochOrder,
         rule: "Persisted epochs never decrease, and a server has its epoch's initial history.",
         subscription: Servers,
     }
@@ -263,7 +263,7 @@ declare_invariant! {
     /// written. The same applies to `currentEpoch` and the NEWLEADER acknowledgement
     /// (ZOOKEEPER-1282).
     EpochPromises {
-        name: "zookeeper-epoch-promise",
+        id: ZooKeeperEpochPromise,
         rule: "A server acknowledges a new epoch only once, and only after persisting it.",
         subscription: Servers,
     }
@@ -339,7 +339,7 @@ declare_invariant! {
     /// A leader derives the versions, sequence numbers and sessions in its proposals from its data
     /// tree. Example bug: the leader is elected by server id alone.
     PrimaryIntegrity {
-        name: "zab-primary-integrity",
+        id: ZabPrimaryIntegrity,
         rule: "A new leader has every transaction that was delivered in earlier epochs.",
         subscription: Servers,
     }

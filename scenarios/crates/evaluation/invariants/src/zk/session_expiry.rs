@@ -28,7 +28,7 @@ declare_invariant! {
     /// committed state they are deleted only by a request or when the session is closed, and all
     /// replies are compared with that state.
     Ephemerals {
-        name: "ephemerals-end-with-session",
+        id: EphemeralsEndWithSession,
         rule: "Ephemeral znodes are deleted with their session, on every server.",
         subscription: ZooKeeper,
     }
@@ -109,7 +109,7 @@ declare_invariant! {
     ///
     /// Times are measured with the leader's monotonic clock, with a 1% tolerance for rounding.
     SessionExpiry {
-        name: "session-expires-on-time",
+        id: SessionExpiresOnTime,
         rule: "A session expires after its timeout, neither earlier nor much later.",
         subscription: Servers,
         exemptions: [ClockMoved],
@@ -318,7 +318,7 @@ declare_invariant! {
     /// The closeSession transaction need not be committed. A real leader also replies "session
     /// expired" as soon as it has proposed the transaction.
     ExpiredReplies {
-        name: "live-session-reported-expired",
+        id: LiveSessionReportedExpired,
         rule: "Only closed sessions are reported as expired.",
         subscription: ZooKeeper,
     }
@@ -392,7 +392,7 @@ declare_invariant! {
     /// A client that has lost its lock must not be able to change anything. Example bug: the leader
     /// accepts a write that the session's previous server forwards late (ZOOKEEPER-417).
     SessionFencing {
-        name: "session-write-order",
+        id: SessionWriteOrder,
         rule: "A session's writes are applied in order, and a closed session cannot be used.",
         subscription: ZooKeeper,
     }
@@ -502,7 +502,7 @@ declare_invariant! {
     /// from the same session id after every restart. Session ids are derived from the wall clock,
     /// so a server whose clock was changed may reuse them.
     SessionOwnership {
-        name: "one-client-per-session",
+        id: OneClientPerSession,
         rule: "A session has a unique id and can move to any server.",
         subscription: Servers,
         exemptions: [ClockMoved],

@@ -19,7 +19,7 @@ declare_invariant! {
     /// Example bug: a follower omits one transaction of a DIFF from its log and then restarts (as
     /// in ZOOKEEPER-4925).
     PrefixConsistency {
-        name: "zookeeper-trees-agree",
+        id: ZooKeeperTreesAgree,
         rule: "Servers that applied the same transactions have the same data tree.",
         subscription: Servers,
     }
@@ -133,7 +133,7 @@ declare_invariant! {
     /// transactions are swapped, conditional updates have different results. Example bug: a
     /// follower that has received two commits applies the second one first (as in ZOOKEEPER-962).
     TotalOrder {
-        name: "zab-total-order",
+        id: ZabTotalOrder,
         rule: "All servers deliver the committed transactions in the same order.",
         subscription: Servers,
     }
@@ -247,7 +247,7 @@ declare_invariant! {
     /// previous transactions. Example bug: the leader sends the second of two queued requests
     /// first.
     PrimaryOrder {
-        name: "zab-primary-order",
+        id: ZabPrimaryOrder,
         rule: "Leaders propose consecutive zxids, and epochs are delivered in order.",
         subscription: Servers,
     }

@@ -36,7 +36,7 @@ declare_invariant! {
     /// ZooKeeper does not guarantee, and this invariant does not require, that a watch on a missing
     /// znode fires if the znode was created and deleted while the client was disconnected.
     Watches {
-        name: "watch-fires-once",
+        id: WatchFiresOnce,
         rule: "A watch fires once, within a time limit, and is never lost.",
         subscription: Clients,
         exempt_during: [Faulted],

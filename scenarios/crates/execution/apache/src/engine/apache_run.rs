@@ -9,6 +9,7 @@ use cluster::{Cluster, Version};
 use kafka_client::{Client, ClientKind};
 use machine::Instant;
 use report::apache_build::{ApacheBuild, Instrumentation};
+use report::rule::Rule;
 use report::run::{InconclusiveKind, Run};
 use runner::external::{ExternalProcess, ExternalRun, Program};
 use scenario::plan::Plan;
@@ -98,7 +99,7 @@ impl ExternalRun for ApacheRun {
         state.is_deadlock_check_due
     }
 
-    fn evaluates(&self, invariant: &str) -> bool {
+    fn evaluates(&self, invariant: Rule) -> bool {
         if self.state.borrow().releases.predates(invariant) {
             return false;
         }
@@ -108,7 +109,7 @@ impl ExternalRun for ApacheRun {
         }
         let observers = &self.state.borrow().observers;
         observers.iter().any(|observer| observer.invariants().contains(&invariant))
-            && !self.state.borrow().waived.contains_key(invariant)
+            && !self.state.borrow().waived.contains_key(&invariant)
     }
 
     fn finish(&self, run: &mut Run) {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cluster::{Broker, Cluster, Version};
+use report::rule::Rule;
 use scenario::plan::Plan;
 use scenario::versions::kafka_model;
 
@@ -125,10 +126,10 @@ impl Releases {
     }
 
     /// Whether some node's release lacks the behaviour that this invariant checks.
-    pub fn predates(&self, invariant: &str) -> bool {
+    pub fn predates(&self, invariant: Rule) -> bool {
         let (major, minor) = match invariant {
-            "bootstrap-records-once" => (3, 6),         // KIP-868
-            "isolated-quorum-leader-resigns" => (3, 7), // KAFKA-15489
+            Rule::BootstrapRecordsOnce => (3, 6),        // KIP-868
+            Rule::IsolatedQuorumLeaderResigns => (3, 7), // KAFKA-15489
             _ => return false,
         };
         self.all_kafka().any(|version| !version.is_at_least(major, minor))

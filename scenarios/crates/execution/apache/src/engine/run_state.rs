@@ -12,6 +12,7 @@ use import::properties;
 use machine::address::is_loopback;
 use machine::{Context, Instant, SortedMap};
 use process::hosted::{FileAttributes, Host, HostedProcess, Termination};
+use report::rule::Rule;
 use runner::external::Program;
 use scenario::classpath::ClasspathEntry;
 use scenario::java::JavaProgram;
@@ -48,7 +49,7 @@ pub struct RunState {
     pub warnings: BTreeSet<String>,
     pub setup: ClusterSetup,
     /// See [`support::waived_invariants`].
-    pub waived: BTreeMap<&'static str, &'static str>,
+    pub waived: BTreeMap<Rule, &'static str>,
     /// How this run deviates from a plain installation of Kafka.
     pub remarks: BTreeSet<String>,
     /// The first error exit of each node.

@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use machine::{Duration, Instant, JvmFault};
 use process::hosted::{HostedProcess, Signal};
+use report::rule::Rule;
 use scenario::action::ActionKind;
 use scenario::plan::Plan;
 
@@ -15,36 +16,36 @@ pub const LOGGER: &str = "rehearsal.Stalls";
 
 /// The invariants whose events are only in the right order if no thread is preempted. Time limits
 /// are not listed, because they pause while a node has this fault.
-pub const UNSOUND_INVARIANTS: &[&str] = &[
+pub const UNSOUND_INVARIANTS: &[Rule] = &[
     // Other threads can act on a high watermark, a role or an ISR before it is logged.
-    "acknowledged-before-committed",
-    "checkpoint-ahead-of-log",
-    "consumer-position",
-    "high-watermark-order",
-    "isr-has-committed-records",
-    "isr-joined-too-early",
-    "leader-isr-has-committed-records",
-    "leader-waits-for-isr",
-    "markers-before-completion",
-    "min-insync-replicas",
-    "read-below-high-watermark",
-    "read-replica-in-sync",
-    "stale-leader-commits",
-    "uncommitted-record-deleted",
+    Rule::AcknowledgedBeforeCommitted,
+    Rule::CheckpointAheadOfLog,
+    Rule::ConsumerPosition,
+    Rule::HighWatermarkOrder,
+    Rule::IsrHasCommittedRecords,
+    Rule::IsrJoinedTooEarly,
+    Rule::LeaderIsrHasCommittedRecords,
+    Rule::LeaderWaitsForIsr,
+    Rule::MarkersBeforeCompletion,
+    Rule::MinInsyncReplicas,
+    Rule::ReadBelowHighWatermark,
+    Rule::ReadReplicaInSync,
+    Rule::StaleLeaderCommits,
+    Rule::UncommittedRecordDeleted,
     // A write is matched with the log lines and requests that surround it.
-    "active-offsets-expired",
-    "ephemerals-end-with-session",
-    "group-generations",
-    "transaction-timeout",
-    "transactional-id-state",
+    Rule::ActiveOffsetsExpired,
+    Rule::EphemeralsEndWithSession,
+    Rule::GroupGenerations,
+    Rule::TransactionTimeout,
+    Rule::TransactionalIdState,
     // A request is assumed to take effect when the server reads it.
-    "broker-fenced-early",
-    "healthy-member-stays",
-    "join-group-answered",
-    "live-session-reported-expired",
-    "replica-lag-time",
-    "session-expires-on-time",
-    "stable-quorum-leader",
+    Rule::BrokerFencedEarly,
+    Rule::HealthyMemberStays,
+    Rule::JoinGroupAnswered,
+    Rule::LiveSessionReportedExpired,
+    Rule::ReplicaLagTime,
+    Rule::SessionExpiresOnTime,
+    Rule::StableQuorumLeader,
 ];
 
 pub fn needs_instrumentation(plan: &Plan) -> bool {
@@ -91,9 +92,9 @@ mod tests {
         let page = include_str!("../../../../../../docs/reference/apache-engine.md");
         let (_, rest) = page.split_once("under stalls:\n\n").expect("the page has the list");
         let list = rest.split("\n\n").next().unwrap_or_default();
-        assert_eq!(Vec::from_iter(list.split('`').skip(1).step_by(2)), UNSOUND_INVARIANTS);
+        assert_eq!(UNSOUND_INVARIANTS, Vec::from_iter(list.split('`').skip(1).step_by(2)));
         for name in UNSOUND_INVARIANTS {
-            assert!(ALL_INVARIANTS.iter().any(|known| known.description.name == *name), "{name}");
+            assert!(ALL_INVARIANTS.iter().any(|known| known.description.id == *name), "{name}");
         }
     }
 }

@@ -7,6 +7,7 @@ use cluster::Cluster;
 use kafka_client::{ClientConfig, ClientKind};
 use machine::{Duration, JvmFault};
 use report::not_simulated::NotSimulated;
+use report::rule::Rule;
 use scenario::action::ActionKind;
 use scenario::cluster_query::NodeState;
 use scenario::condition::{Condition, NumericExpr, Predicate};
@@ -83,26 +84,26 @@ fn unsupported_setup(plan: &Plan, cluster: &Cluster) -> Vec<String> {
 }
 
 /// The invariants whose rules a tool or a setting deliberately breaks, each with the reason.
-pub fn waived_invariants(plan: &Plan, cluster: &Cluster) -> BTreeMap<&'static str, &'static str> {
+pub fn waived_invariants(plan: &Plan, cluster: &Cluster) -> BTreeMap<Rule, &'static str> {
     let mut waived = BTreeMap::new();
     if zoo_cfg::may_skip_acls(plan, cluster) {
-        waived.insert("znode-permissions", "zoo.cfg lets clients bypass ACLs");
+        waived.insert(Rule::ZnodePermissions, "zoo.cfg lets clients bypass ACLs");
     }
     if settings::is_set(settings::AUTHORIZER, plan, cluster) {
-        waived.insert("producer-fails-for-a-reason", "an authorizer may deny requests");
+        waived.insert(Rule::ProducerFailsForAReason, "an authorizer may deny requests");
     }
     if plan.tools().any(|tool| tool.has_argument("--reset-offsets")) {
-        waived.insert("group-skips-record", "a tool resets offsets");
+        waived.insert(Rule::GroupSkipsRecord, "a tool resets offsets");
     }
     // A Fetch response takes several writes, so the choice of a replica may be observed late.
     let short_writes = ActionKind::Jvm { fault: JvmFault::ShortWrites, is_on: true };
     if plan.steps.iter().any(|step| step.action.kind == short_writes)
         && cluster.brokers.iter().any(|broker| broker.property("replica.selector.class").is_some())
     {
-        waived.insert("read-replica-in-sync", "short writes delay Fetch responses");
+        waived.insert(Rule::ReadReplicaInSync, "short writes delay Fetch responses");
     }
     if plan.tools().any(|tool| tool.sets_quota()) {
-        for invariant in ["leader-answers-producer", "fetch-answered-in-time"] {
+        for invariant in [Rule::LeaderAnswersProducer, Rule::FetchAnsweredInTime] {
             waived.insert(invariant, "a tool sets a quota");
         }
     }

@@ -37,7 +37,7 @@ mod tests {
 
     #[test]
     fn the_reference_lists_exactly_the_invariants_that_no_observer_supports() {
-        let all = Vec::from_iter(ALL_INVARIANTS.iter().map(|known| known.description.name));
+        let all = Vec::from_iter(ALL_INVARIANTS.iter().map(|known| known.description.id));
         let supported =
             Vec::from_iter(super::observers().iter().flat_map(|observer| observer.invariants()));
         assert_eq!(supported.iter().find(|name| !all.contains(name)), None);
@@ -45,7 +45,7 @@ mod tests {
         let (_, rest) = page.split_once("never evaluated:\n\n").expect("the page has the list");
         let list = rest.split("\n\n").next().unwrap_or_default();
         let missing = Vec::from_iter(all.iter().copied().filter(|name| !supported.contains(&name)));
-        assert_eq!(Vec::from_iter(list.split('`').skip(1).step_by(2)), missing);
+        assert_eq!(missing, Vec::from_iter(list.split('`').skip(1).step_by(2)));
         assert!(page.contains(&format!("{} of the {}", all.len() - missing.len(), all.len())));
     }
 }

@@ -6,6 +6,7 @@ use cluster::{LogDirs, Version};
 use history::NodeEvent;
 use machine::{DiskContents, Instant, WallTime};
 use process::Activity;
+use report::rule::Rule;
 pub use runner::external::Program as Role;
 
 use super::log_line::LogLine;
@@ -47,7 +48,7 @@ pub fn read_from(disk: &dyn DiskContents, path: &str, position: u64) -> Bytes {
 /// Derives the events of one subsystem. One instance sees all processes of a run.
 pub trait Observer {
     /// The names of the invariants for which this observer's events are sufficient.
-    fn invariants(&self) -> &'static [&'static str];
+    fn invariants(&self) -> &'static [Rule];
 
     fn on_activity(&mut self, _: &Activity, _: &mut Observed<'_>) {}
 

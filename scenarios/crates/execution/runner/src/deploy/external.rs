@@ -9,6 +9,7 @@ use history::NodeEvent;
 use kafka_client::{ClientConfig, KafkaClientView};
 use machine::Machine;
 use report::apache_build::ApacheBuild;
+use report::rule::Rule;
 use report::run::Run;
 use scenario::ScenarioError;
 use scenario::java::JavaProgram;
@@ -48,8 +49,8 @@ pub trait ExternalRun {
     /// then checks its threads for a deadlock.
     fn request_deadlock_check(&self, node: &str) -> bool;
 
-    /// Whether the processes emit the events that the invariant with this name needs.
-    fn evaluates(&self, invariant: &str) -> bool;
+    /// Whether the processes emit the events that this invariant needs.
+    fn evaluates(&self, invariant: Rule) -> bool;
 
     /// Adds the engine's description and its reasons for doubt, before the verdict is set.
     fn finish(&self, run: &mut Run);

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use cluster::{Cluster, Fact};
 use report::known::ViolationKind;
+use report::rule::Rule;
 use report::run::{InconclusiveKind, Run, Violation};
 
 /// Inserts the errors in the cluster's files before all other violations, so that the run cannot
@@ -14,7 +15,7 @@ pub fn add_cluster_errors(run: &mut Run, cluster: &Cluster) {
         let rule = "The configuration files describe a working cluster.".to_owned();
         let message = format!("{} ({})", finding.message, finding.location);
         Violation::new(
-            finding.rule.to_string(),
+            Rule::FileError(finding.rule),
             rule,
             Duration::ZERO,
             message,

@@ -80,7 +80,7 @@ impl Evaluator {
             Processes::Real => Vec::from_iter(REAL_RUN_INVARIANTS),
             Processes::External(run) => ALL_INVARIANTS
                 .iter()
-                .filter(|invariant| run.evaluates(invariant.description.name))
+                .filter(|invariant| run.evaluates(invariant.description.id))
                 .chain(JVM_INVARIANTS)
                 .collect(),
         };
@@ -176,7 +176,7 @@ impl Evaluator {
             }
 
             let history = &deployment.history;
-            let name = failure.invariant.name;
+            let name = failure.invariant.id;
             let Some(failure) = self.metadata_loss.evaluate(failure, at, history) else {
                 log.allowed_violations.insert(name);
                 continue;
@@ -453,7 +453,7 @@ impl Evaluator {
         // says nothing about the data, however, and must not hide a loss.
         let has_violation = log.violations.iter().any(|violation| {
             !violation.is_expectation()
-                && invariant_list::of_jvms().all(|invariant| invariant.name != violation.invariant)
+                && invariant_list::of_jvms().all(|invariant| invariant.id != violation.invariant)
         });
         if deployment.brokers.is_empty() || has_violation || self.is_cut_short {
             return Vec::new();

@@ -44,8 +44,8 @@ impl MetadataLoss {
             );
             return Some(failure);
         };
-        if !allowed.exempted_invariants.iter().any(|name| name == failure.invariant.name) {
-            allowed.exempted_invariants.push(failure.invariant.name.to_owned());
+        if !allowed.exempted_invariants.contains(&failure.invariant.id) {
+            allowed.exempted_invariants.push(failure.invariant.id);
         }
         None
     }

@@ -10,6 +10,7 @@ use invariants::{Anomaly, InvariantFailure, InvariantSet, KnownCauses, StaleResp
 use kafka_client::cluster_contents::Visibility;
 use kafka_client::event::KafkaClientEvent;
 use machine::{Duration, Instant};
+use report::rule::Rule;
 use report::run::{ExemptPeriod, InconclusiveKind, InconclusiveReason};
 use report::time::duration;
 use world::{Fault, NodeId, Output};
@@ -62,7 +63,7 @@ impl ReadBack<'_> {
                 } else {
                     self.log
                         .undecided_invariants
-                        .extend(outdated.map(|failure| failure.invariant.name));
+                        .extend(outdated.map(|failure| failure.invariant.id));
                 }
                 break;
             }
@@ -272,9 +273,9 @@ pub(crate) fn exempt_periods(
     deployment: &Deployment,
     end: Instant,
 ) -> Vec<ExemptPeriod> {
-    const LOG_INVARIANTS: [&str; 3] =
-        ["log-has-what-was-written", "compaction-keeps-latest", "exactly-once"];
-    const GROUP_INVARIANTS: [&str; 1] = ["group-offsets-as-committed"];
+    const LOG_INVARIANTS: [Rule; 3] =
+        [Rule::LogHasWhatWasWritten, Rule::CompactionKeepsLatest, Rule::ExactlyOnce];
+    const GROUP_INVARIANTS: [Rule; 1] = [Rule::GroupOffsetsAsCommitted];
 
     let Some(partitions) = &log.unread else {
         return vec![not_read(None, &[&LOG_INVARIANTS[..], &GROUP_INVARIANTS].concat(), end)];
@@ -307,7 +308,7 @@ pub(crate) fn exempt_periods(
     all
 }
 
-fn not_read(subject: Option<String>, invariants: &[&'static str], end: Instant) -> ExemptPeriod {
+fn not_read(subject: Option<String>, invariants: &[Rule], end: Instant) -> ExemptPeriod {
     let reason = "the data could not be read back after the run";
     let from = duration(end.as_micros());
     let mut period = ExemptPeriod::new("not-read-back", reason, from, invariants.to_vec());

@@ -137,7 +137,7 @@ impl RecoveryTracker {
         let from = duration(attempt.from.as_micros());
         let mut exemptions = Vec::new();
         for (why, subject) in &attempt.goal.exempt {
-            let mut used = ExemptPeriod::new(why.name(), why.text(), from, vec![RECOVERY.name]);
+            let mut used = ExemptPeriod::new(why.name(), why.text(), from, vec![RECOVERY.id]);
             used.subject = Some(subject.clone());
             used.to = Some(duration(attempt.checked_at.as_micros()));
             exemptions.push(used);

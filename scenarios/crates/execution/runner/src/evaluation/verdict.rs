@@ -34,7 +34,7 @@ pub(crate) fn evaluate_losses(
     }
 
     for (mut failure, loss) in invariants.permissible_losses() {
-        log.allowed_violations.insert(failure.invariant.name);
+        log.allowed_violations.insert(failure.invariant.id);
         let index = allowed.iter().position(|entry| {
             *entry.topic == *loss.topic && loss.cause.is_allowed_by(entry.exception)
         });

@@ -4,11 +4,12 @@
 pub use invariants::ExemptionReason;
 pub use invariants::InvariantDescription;
 use report::known::KnownIssueInfo;
+use report::rule::Rule;
 pub use scenario::known_issue::KnownIssue;
 
 /// Verifies the conditions in `[expect]`.
 pub const EXPECT: InvariantDescription = InvariantDescription {
-    name: "expect",
+    id: Rule::Expect,
     rule: "The scenario's expectations are met.",
     explanation: "Covers `eventually`, `always`, `never`, `finally`, `recovers` and \
          `no-duplicates` in the `[expect]` table, and the exit code and output that a step \
@@ -19,7 +20,7 @@ pub const EXPECT: InvariantDescription = InvariantDescription {
 
 /// Verifies `outage` in `[expect]`.
 pub const OUTAGE: InvariantDescription = InvariantDescription {
-    name: "outage",
+    id: Rule::Outage,
     rule: "Client outages match those that the scenario expects.",
     explanation: "No outage may exceed `max-outage`. If the scenario has an `outage` list, every \
          outage must match an entry, and every required outage must occur. `rehearsal accept` \
@@ -31,7 +32,7 @@ pub const OUTAGE: InvariantDescription = InvariantDescription {
 
 /// Applies during the `recovery-phase` in `[expect]`.
 pub const RECOVERY: InvariantDescription = InvariantDescription {
-    name: "recovery",
+    id: Rule::Recovery,
     rule: "The cluster and its clients recover after the last fault.",
     explanation: "The cluster has recovered when the quorum has a leader, all brokers are \
          registered and serving, every partition has a leader and a full ISR, and no client has \
@@ -45,7 +46,7 @@ pub const RECOVERY: InvariantDescription = InvariantDescription {
 
 /// Verifies `no-data-loss` in `[expect]`.
 pub const DATA_LOSS: InvariantDescription = InvariantDescription {
-    name: "data-loss",
+    id: Rule::DataLoss,
     rule: "No acknowledged records or committed metadata are lost.",
     explanation: "Enabled by `no-data-loss = true` in the `[expect]` table, or by `--deny \
          data-loss`. This invariant fails even for losses that Kafka's design permits, and for \
@@ -57,7 +58,7 @@ pub const DATA_LOSS: InvariantDescription = InvariantDescription {
 
 /// Verifies that a test's guest programs succeed.
 pub const GUEST: InvariantDescription = InvariantDescription {
-    name: "guest",
+    id: Rule::Guest,
     rule: "A test's guest programs succeed.",
     explanation: "A guest is a test's own async code, running inside the simulation. The run \
          fails if any of its tasks panics, if it returns an error, or if an `always` assertion or \
@@ -68,7 +69,7 @@ pub const GUEST: InvariantDescription = InvariantDescription {
 
 /// Verifies the internal assertions of the simulated nodes.
 pub const PANIC: InvariantDescription = InvariantDescription {
-    name: "panic",
+    id: Rule::Panic,
     rule: "No assertion fails in a simulated server or client.",
     explanation: "Raft, ZAB, the controllers, partitions, logs and coordinators assert their \
          preconditions and postconditions, and arithmetic must not overflow. No fault or peer \
@@ -100,7 +101,8 @@ pub fn all() -> impl Iterator<Item = &'static InvariantDescription> {
 
 /// Returns the invariant with this name.
 pub fn find(name: &str) -> Option<&'static InvariantDescription> {
-    all().find(|invariant| invariant.name == name)
+    let rule = Rule::named(name)?;
+    all().find(|invariant| invariant.id == rule)
 }
 
 /// Returns the description of a known issue for use in reports.

@@ -9,6 +9,7 @@ use locales::{Message, message};
 use machine::{Instant, SortedMap, SortedSet};
 use report::failure_id::FailureReason;
 use report::known::ViolationKind;
+use report::rule::Rule;
 use report::run::{ExecutedStep, Violation};
 use report::time::duration;
 use report::timeline::{Aspect, Timeline, TimelineEntry, TimelineKind};
@@ -59,7 +60,7 @@ pub(crate) struct RunLog {
     /// The violations caused by known issues that the scenario accepts.
     pub accepted: Vec<Violation>,
     /// The invariants that were violated by a loss that the scenario allows.
-    pub allowed_violations: SortedSet<&'static str>,
+    pub allowed_violations: SortedSet<Rule>,
     /// The number of `violations` that are not caused by known issues.
     pub other_violations: usize,
     accepted_issues: Vec<KnownIssue>,
@@ -76,7 +77,7 @@ pub(crate) struct RunLog {
     pub unread: Option<Vec<TopicPartition>>,
     /// The invariants that the read-back responses appear to violate, although the responding
     /// broker may merely have been lagging.
-    pub undecided_invariants: SortedSet<&'static str>,
+    pub undecided_invariants: SortedSet<Rule>,
     /// The contents of the application's topics, from the latest read-back.
     pub application_logs: SortedMap<TopicPartition, FetchedLog>,
     has_had_controller: bool,
@@ -239,7 +240,7 @@ impl RunLog {
         at: Instant,
         is_event: bool,
     ) {
-        let InvariantDescription { name: invariant, rule, .. } = *invariant;
+        let InvariantDescription { id: invariant, rule, .. } = *invariant;
         let alike = self
             .violations
             .iter()
@@ -254,8 +255,12 @@ impl RunLog {
         let trail = self.timeline.lead_up(step, at.as_micros(), partition.as_deref(), TRAIL_LENGTH);
         let preceding_steps =
             trail.into_iter().map(|index| trail_line(&self.timeline[index])).collect();
-        let entry =
-            TimelineEntry::new(at.as_micros(), TimelineKind::Violation, invariant, message.clone());
+        let entry = TimelineEntry::new(
+            at.as_micros(),
+            TimelineKind::Violation,
+            invariant.as_str(),
+            message.clone(),
+        );
         self.add_to_timeline(TimelineEntry { step: step.unwrap_or(0), partition, ..entry });
 
         if kind.known().is_none() && !is_accepted {
@@ -264,8 +269,7 @@ impl RunLog {
         let list = if is_accepted { &mut self.accepted } else { &mut self.violations };
         let at = duration(at.as_micros());
         let message = message.to_string();
-        let mut violation =
-            Violation::new(invariant.to_owned(), rule.to_owned(), at, message, kind);
+        let mut violation = Violation::new(invariant, rule.to_owned(), at, message, kind);
         violation.reason = reason;
         violation.preceding_steps = preceding_steps;
         list.push(violation);

@@ -8,6 +8,7 @@ use kafka_client::describe::{self, PartitionDescription, TopicDescription};
 use kafka_wire::id::{BrokerId, TopicPartition};
 use kraft::raft::InitialControllers;
 use machine::{Instant, Machine, SortedSet};
+use report::rule::Rule;
 use report::run::{
     ClientSummary, ExemptPeriod, InconclusiveKind, InconclusiveReason, InvariantResults,
     ReaderSummary, Run, Statistics, Table,
@@ -265,7 +266,7 @@ fn reader_summary(reader: &Reader, kafka: &KafkaState) -> ReaderSummary {
 
 fn to_report(
     exemption: &Exemption,
-    invariants: Vec<&'static str>,
+    invariants: Vec<Rule>,
     deployment: &Deployment,
 ) -> ExemptPeriod {
     let Exemption { reason, subject, from, to } = exemption;
@@ -348,18 +349,18 @@ pub(crate) fn undecidable_limits(
 pub fn invariants(
     invariants: &InvariantSet,
     run: &Run,
-    allowed: &SortedSet<&str>,
+    allowed: &SortedSet<Rule>,
 ) -> InvariantResults {
     let evaluated: Vec<_> = invariants.evaluated().collect();
     let mut results = InvariantResults::default();
     if run.has_only_guests {
         return results;
     }
-    let of_jvms = invariant_list::of_jvms().filter(|invariant| invariants.contains(invariant.name));
-    for name in invariant_list::invariants().chain(of_jvms).map(|invariant| invariant.name) {
+    let of_jvms = invariant_list::of_jvms().filter(|invariant| invariants.contains(invariant.id));
+    for name in invariant_list::invariants().chain(of_jvms).map(|invariant| invariant.id) {
         let mut violations = run.violations.iter().chain(&run.accepted);
         let mut gaps = run.exemptions.iter().chain(&run.exempt_periods);
-        if violations.any(|violation| violation.invariant == name) || allowed.contains(name) {
+        if violations.any(|violation| violation.invariant == name) || allowed.contains(&name) {
             results.violated.push(name);
         } else if !evaluated.contains(&name) {
             results.not_evaluated.push(name);

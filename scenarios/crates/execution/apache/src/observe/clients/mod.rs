@@ -15,6 +15,7 @@ use kafka_client::event::KafkaClientEvent;
 use kafka_client::{ClientConfig, ClientKind};
 use machine::Instant;
 use process::Activity;
+use report::rule::Rule;
 
 use super::log_line::LogLine;
 use super::observer::{Observed, Observer, Role};
@@ -94,25 +95,25 @@ impl ClientProcess {
 }
 
 impl Observer for ClientObserver {
-    fn invariants(&self) -> &'static [&'static str] {
+    fn invariants(&self) -> &'static [Rule] {
         &[
-            "exactly-once",
-            "group-offsets-as-committed",
-            "healthy-member-stays",
-            "acknowledged-offset",
-            "idempotent-once-in-order",
-            "producer-order",
-            "refused-batch-appended",
-            "batch-wrongly-refused",
-            "leader-answers-producer",
-            "read-below-high-watermark",
-            "consumer-order",
-            "consumed-record-changed",
-            "read-committed",
-            "consumer-skips-record",
-            "consumer-position",
-            "fetch-answered-in-time",
-            "group-skips-record",
+            Rule::ExactlyOnce,
+            Rule::GroupOffsetsAsCommitted,
+            Rule::HealthyMemberStays,
+            Rule::AcknowledgedOffset,
+            Rule::IdempotentOnceInOrder,
+            Rule::ProducerOrder,
+            Rule::RefusedBatchAppended,
+            Rule::BatchWronglyRefused,
+            Rule::LeaderAnswersProducer,
+            Rule::ReadBelowHighWatermark,
+            Rule::ConsumerOrder,
+            Rule::ConsumedRecordChanged,
+            Rule::ReadCommitted,
+            Rule::ConsumerSkipsRecord,
+            Rule::ConsumerPosition,
+            Rule::FetchAnsweredInTime,
+            Rule::GroupSkipsRecord,
         ]
     }
 

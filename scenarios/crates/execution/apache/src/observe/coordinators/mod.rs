@@ -15,6 +15,7 @@ use kafka_wire::Api;
 use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
 use kafka_wire::topic_names::CONSUMER_OFFSETS;
 use process::Activity;
+use report::rule::Rule;
 
 use super::log_line::LogLine;
 use super::observer::{Observed, Observer, Role};
@@ -41,21 +42,21 @@ struct WrittenBatch {
 }
 
 impl Observer for CoordinatorObserver {
-    fn invariants(&self) -> &'static [&'static str] {
+    fn invariants(&self) -> &'static [Rule] {
         &[
-            "group-commits-and-owners",
-            "group-generations",
-            "active-offsets-expired",
-            "join-group-answered",
-            "group-reads-all-partitions",
-            "transaction-is-atomic",
-            "zombie-is-fenced",
-            "transactional-id-state",
-            "transaction-ends-in-time",
-            "unique-producer-ids",
-            "markers-before-completion",
-            "transaction-timeout",
-            "producer-fails-for-a-reason",
+            Rule::GroupCommitsAndOwners,
+            Rule::GroupGenerations,
+            Rule::ActiveOffsetsExpired,
+            Rule::JoinGroupAnswered,
+            Rule::GroupReadsAllPartitions,
+            Rule::TransactionIsAtomic,
+            Rule::ZombieIsFenced,
+            Rule::TransactionalIdState,
+            Rule::TransactionEndsInTime,
+            Rule::UniqueProducerIds,
+            Rule::MarkersBeforeCompletion,
+            Rule::TransactionTimeout,
+            Rule::ProducerFailsForAReason,
         ]
     }
 

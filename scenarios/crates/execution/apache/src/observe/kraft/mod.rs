@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use broker::event::BrokerEvent;
 use kraft::raft::RaftEvent;
 use process::Activity;
+use report::rule::Rule;
 
 use super::log_line::LogLine;
 use super::observer::{Observed, Observer, Role};
@@ -24,44 +25,44 @@ use migration::MigrationObserver;
 use replica::ReplicaObserver;
 
 /// `metadata-image-matches-log` is missing because a process does not reveal its metadata image.
-const INVARIANTS: &[&str] = &[
-    "one-quorum-leader-per-epoch",
-    "one-vote-per-epoch",
-    "committed-metadata-lost",
-    "metadata-on-a-majority",
-    "metadata-high-watermark",
-    "metadata-log-matching",
-    "committed-metadata-truncated",
-    "metadata-snapshot-at-log-start",
-    "one-voter-change-at-a-time",
-    "pre-vote-majority",
-    "stable-quorum-leader",
-    "isolated-quorum-leader-resigns",
-    "quorum-makes-progress",
-    "voter-catches-up",
-    "broker-fenced-early",
-    "controller-answers-after-commit",
-    "partition-epoch-fencing",
+const INVARIANTS: &[Rule] = &[
+    Rule::OneQuorumLeaderPerEpoch,
+    Rule::OneVotePerEpoch,
+    Rule::CommittedMetadataLost,
+    Rule::MetadataOnAMajority,
+    Rule::MetadataHighWatermark,
+    Rule::MetadataLogMatching,
+    Rule::CommittedMetadataTruncated,
+    Rule::MetadataSnapshotAtLogStart,
+    Rule::OneVoterChangeAtATime,
+    Rule::PreVoteMajority,
+    Rule::StableQuorumLeader,
+    Rule::IsolatedQuorumLeaderResigns,
+    Rule::QuorumMakesProgress,
+    Rule::VoterCatchesUp,
+    Rule::BrokerFencedEarly,
+    Rule::ControllerAnswersAfterCommit,
+    Rule::PartitionEpochFencing,
     // The rest are evaluated on committed metadata.
-    "leader-in-isr",
-    "leader-from-isr",
-    "epoch-fencing",
-    "newest-controller-decides",
-    "replica-placement",
-    "partitions-keep-replicas",
-    "reassignment-keeps-old-replicas",
-    "fenced-broker-in-isr",
-    "eligible-replicas-are-complete",
-    "eligible-replicas-stay",
-    "broker-epochs",
-    "bootstrap-records-once",
-    "admin-command-takes-effect",
-    "admin-operation-completes",
-    "preferred-leader-returns",
-    "migration-copies-everything",
-    "dual-write-keeps-up",
-    "finalized-after-brokers",
-    "rollback-keeps-metadata",
+    Rule::LeaderInIsr,
+    Rule::LeaderFromIsr,
+    Rule::EpochFencing,
+    Rule::NewestControllerDecides,
+    Rule::ReplicaPlacement,
+    Rule::PartitionsKeepReplicas,
+    Rule::ReassignmentKeepsOldReplicas,
+    Rule::FencedBrokerInIsr,
+    Rule::EligibleReplicasAreComplete,
+    Rule::EligibleReplicasStay,
+    Rule::BrokerEpochs,
+    Rule::BootstrapRecordsOnce,
+    Rule::AdminCommandTakesEffect,
+    Rule::AdminOperationCompletes,
+    Rule::PreferredLeaderReturns,
+    Rule::MigrationCopiesEverything,
+    Rule::DualWriteKeepsUp,
+    Rule::FinalizedAfterBrokers,
+    Rule::RollbackKeepsMetadata,
 ];
 
 #[derive(Default)]
@@ -104,7 +105,7 @@ impl KRaftProcess {
 }
 
 impl Observer for KRaftObserver {
-    fn invariants(&self) -> &'static [&'static str] {
+    fn invariants(&self) -> &'static [Rule] {
         INVARIANTS
     }
 

@@ -13,6 +13,7 @@ use kafka_wire::record_batch::{RecordBatchHeader, decompress_records};
 use kafka_wire::{Api, Request, Response, error};
 use machine::Conn;
 use process::Activity;
+use report::rule::Rule;
 
 use super::observer::{Observed, Observer, Role};
 use super::offsets::commit_of;
@@ -64,7 +65,7 @@ struct Decoder {
 }
 
 impl Observer for ProgramObserver {
-    fn invariants(&self) -> &'static [&'static str] {
+    fn invariants(&self) -> &'static [Rule] {
         &[]
     }
 

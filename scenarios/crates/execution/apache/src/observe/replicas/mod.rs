@@ -29,6 +29,7 @@ use history::NodeEvent;
 use kafka_wire::id::{Offset, TopicPartition};
 use kraft::raft::RaftEvent;
 use process::Activity;
+use report::rule::Rule;
 
 use super::log_line::LogLine;
 use super::observer::{Observed, Observer, Role, log_dirs};
@@ -40,42 +41,42 @@ use replica_manager::ReplicaManager;
 
 /// Not listed, because their inputs are inferred or incomplete: `leader-epoch-cache`,
 /// `recovered-high-watermark`, `throttle-spares-isr` and `topic-config-takes-effect`.
-const INVARIANTS: &[&str] = &[
-    "acknowledged-before-committed",
-    "acks-one-record-lost",
-    "assigned-log-deleted",
-    "broker-rejoins",
-    "checkpoint-ahead-of-log",
-    "committed-record-lost",
-    "committed-record-truncated",
-    "compaction-keeps-latest",
-    "controlled-shutdown-hands-over",
-    "epoch-fencing",
-    "flush-before-ack",
-    "flushed-record-lost",
-    "high-watermark-order",
-    "isr-follows-replicas",
-    "isr-has-committed-records",
-    "isr-joined-too-early",
-    "leader-epoch-bump",
-    "leader-isr-has-committed-records",
-    "leader-waits-for-isr",
-    "log-has-what-was-written",
-    "log-matching",
-    "metadata-reaches-brokers",
-    "min-insync-replicas",
-    "moved-replica-removed",
-    "one-leader-per-epoch",
-    "partition-gets-leader",
-    "read-replica-in-sync",
-    "replica-lag-time",
-    "replicas-agree",
-    "replication-factor",
-    "retention-time",
-    "server-crashes",
-    "stale-leader-commits",
-    "topics-as-requested",
-    "uncommitted-record-deleted",
+const INVARIANTS: &[Rule] = &[
+    Rule::AcknowledgedBeforeCommitted,
+    Rule::AcksOneRecordLost,
+    Rule::AssignedLogDeleted,
+    Rule::BrokerRejoins,
+    Rule::CheckpointAheadOfLog,
+    Rule::CommittedRecordLost,
+    Rule::CommittedRecordTruncated,
+    Rule::CompactionKeepsLatest,
+    Rule::ControlledShutdownHandsOver,
+    Rule::EpochFencing,
+    Rule::FlushBeforeAck,
+    Rule::FlushedRecordLost,
+    Rule::HighWatermarkOrder,
+    Rule::IsrFollowsReplicas,
+    Rule::IsrHasCommittedRecords,
+    Rule::IsrJoinedTooEarly,
+    Rule::LeaderEpochBump,
+    Rule::LeaderIsrHasCommittedRecords,
+    Rule::LeaderWaitsForIsr,
+    Rule::LogHasWhatWasWritten,
+    Rule::LogMatching,
+    Rule::MetadataReachesBrokers,
+    Rule::MinInsyncReplicas,
+    Rule::MovedReplicaRemoved,
+    Rule::OneLeaderPerEpoch,
+    Rule::PartitionGetsLeader,
+    Rule::ReadReplicaInSync,
+    Rule::ReplicaLagTime,
+    Rule::ReplicasAgree,
+    Rule::ReplicationFactor,
+    Rule::RetentionTime,
+    Rule::ServerCrashes,
+    Rule::StaleLeaderCommits,
+    Rule::TopicsAsRequested,
+    Rule::UncommittedRecordDeleted,
 ];
 
 #[derive(Default)]
@@ -87,7 +88,7 @@ pub struct ReplicaObserver {
 }
 
 impl Observer for ReplicaObserver {
-    fn invariants(&self) -> &'static [&'static str] {
+    fn invariants(&self) -> &'static [Rule] {
         INVARIANTS
     }
 

@@ -12,6 +12,7 @@ mod text;
 use std::collections::BTreeMap;
 
 use process::Activity;
+use report::rule::Rule;
 
 use super::log_line::LogLine;
 use super::observer::{Observed, Observer, Role};
@@ -30,36 +31,36 @@ impl Observer for ZooKeeperObserver {
     /// A server's data tree is not visible, which rules out `zookeeper-trees-agree` and
     /// `multi-is-atomic`. Neither is the moment at which a request gets its timestamp
     /// (`znode-times`), nor a session's owner (`one-client-per-session`).
-    fn invariants(&self) -> &'static [&'static str] {
+    fn invariants(&self) -> &'static [Rule] {
         &[
-            "linearizable-writes",
-            "session-reply-order",
-            "consistent-znode-reads",
-            "ephemerals-end-with-session",
-            "session-expires-on-time",
-            "watch-fires-once",
-            "sequential-znodes-increase",
-            "live-session-reported-expired",
-            "sync-sees-committed",
-            "session-write-order",
-            "znode-permissions",
-            "committed-write-lost",
-            "one-zookeeper-leader-at-a-time",
-            "one-zookeeper-leader-per-epoch",
-            "zookeeper-epoch-order",
-            "zab-total-order",
-            "zab-primary-order",
-            "zab-primary-integrity",
-            "zab-integrity",
-            "zookeeper-sync-before-ack",
-            "zookeeper-recovers-history",
-            "zookeeper-epoch-promise",
-            "isolated-zookeeper-steps-down",
-            "one-controller-per-epoch",
-            "newest-controller-decides",
-            "replica-placement",
-            "partitions-keep-replicas",
-            "reassignment-keeps-old-replicas",
+            Rule::LinearizableWrites,
+            Rule::SessionReplyOrder,
+            Rule::ConsistentZnodeReads,
+            Rule::EphemeralsEndWithSession,
+            Rule::SessionExpiresOnTime,
+            Rule::WatchFiresOnce,
+            Rule::SequentialZnodesIncrease,
+            Rule::LiveSessionReportedExpired,
+            Rule::SyncSeesCommitted,
+            Rule::SessionWriteOrder,
+            Rule::ZnodePermissions,
+            Rule::CommittedWriteLost,
+            Rule::OneZooKeeperLeaderAtATime,
+            Rule::OneZooKeeperLeaderPerEpoch,
+            Rule::ZooKeeperEpochOrder,
+            Rule::ZabTotalOrder,
+            Rule::ZabPrimaryOrder,
+            Rule::ZabPrimaryIntegrity,
+            Rule::ZabIntegrity,
+            Rule::ZooKeeperSyncBeforeAck,
+            Rule::ZooKeeperRecoversHistory,
+            Rule::ZooKeeperEpochPromise,
+            Rule::IsolatedZooKeeperStepsDown,
+            Rule::OneControllerPerEpoch,
+            Rule::NewestControllerDecides,
+            Rule::ReplicaPlacement,
+            Rule::PartitionsKeepReplicas,
+            Rule::ReassignmentKeepsOldReplicas,
         ]
     }
 
