@@ -9,9 +9,10 @@ use std::path::{Path, PathBuf};
 
 use cluster::Cluster;
 use live::{LiveCluster, NodeSpec};
-use report::run::Run;
+use report::run::{Run, Violation};
+use report::verdict::{Conclusion, Finding};
+use runner::Case;
 use runner::RunObserver;
-use scenario::plan;
 use scenario::{Scenario, TargetCluster, parse_seeds};
 use zookeeper::config::QuorumPeerConfig;
 use zookeeper::quorum_peer::QuorumPeer;
@@ -107,8 +108,7 @@ pub fn run_observed(source: &str, name: &str, seed: u64, observer: &mut RunObser
         panic!("{name} does not parse:\n{}", scenario::render(&problems, false))
     });
     let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
-    let plan = plan::make_plan(&scenario, &cluster, scenario.seed.unwrap_or(seed));
-    runner::run(&plan, &cluster, observer)
+    Case::new(&scenario, &cluster, scenario.seed.unwrap_or(seed)).run_with(observer)
 }
 
 /// Asserts that a generated file in the workspace matches `text`. With `INSTA_UPDATE=always`, the
@@ -122,15 +122,20 @@ pub fn assert_generated(path: &str, text: &str) {
     assert!(committed == text, "{path} is outdated: run this test with INSTA_UPDATE=always");
 }
 
-/// For a test of the invariants whose run ends during an outage: the run without that failure.
-pub fn allowing_outages(mut run: Run) -> Run {
-    run.violations.retain(|violation| !violation.is_about_outages());
-    run.conclude();
-    run
+/// The conclusion of a run if some of its violations had not occurred.
+pub fn allowing(run: &Run, is_allowed: impl Fn(&Violation) -> bool) -> Conclusion {
+    let mut findings = run.findings();
+    findings.retain(|finding| !matches!(finding, Finding::Violation(found) if is_allowed(found)));
+    Conclusion::of(findings, run.is_complete, run.end())
+}
+
+/// For a test of the invariants whose run ends during an outage.
+pub fn allowing_outages(run: &Run) -> Conclusion {
+    allowing(run, Violation::is_about_outages)
 }
 
 /// Formats a run's violations and inconclusive reasons for assertion messages.
-pub fn problems(run: &Run) -> String {
+pub fn problems(run: &Conclusion) -> String {
     let violations = run.violations.iter();
     let mut lines: Vec<_> = violations
         .map(|violation| {

@@ -6,7 +6,7 @@
 //! `REHEARSAL_SAMPLE=all` runs every scenario.
 
 use cluster::Cluster;
-use runner::RunObserver;
+use runner::Case;
 use scenario::Scenario;
 use scenario::plan::{self, PlannedStep};
 use tests::defects::FailingScenario;
@@ -92,7 +92,7 @@ fn faults_on_spare_brokers_and_unused_topics_do_not_mask_violations() {
                 // Selectors and expectations of this plan do not include the spare brokers.
                 let mut plan = plan::make_plan(&scenario, &original, seed);
                 plan.steps.extend_from_slice(steps);
-                let run = runner::run(&plan, &cluster, &mut RunObserver::default());
+                let run = Case::of_plan(plan, &cluster).run();
                 run.violations.iter().any(|violation| violation.invariant == invariant_named(&name))
             })
         };
@@ -222,8 +222,10 @@ fn an_unreadable_group_is_reported_and_does_not_mask_other_groups() {
         { at = '25s', do = 'stop', nodes = 'kafka-1', for = '2s' }, \
         { at = '30s', do = 'partition', from = 'kafka-4', to = 'zk-1', for = '25s' }, \
         { at = '42s', do = 'kill', nodes = 'kafka-5' }]";
-    let run = tests::allowing_outages(run_source(source, "x", 1));
-    let [violation] = &run.violations[..] else { panic!("{}", problems(&run)) };
+    let run = run_source(source, "x", 1);
+    let [violation] = &tests::allowing_outages(&run).violations[..] else {
+        panic!("{}", problems(&run))
+    };
     assert!(violation.message.starts_with("group billing"), "{violation:?}");
     let unread = run.exempt_periods.iter().filter(|period| period.exemption == "not-read-back");
     assert_eq!(unread.map(|period| period.subject.as_deref()).collect::<Vec<_>>(), [Some("shop")]);
@@ -278,8 +280,9 @@ fn a_leader_with_a_long_request_queue_is_not_considered_unresponsive() {
         produce = { topic = 't', rate = '20/s', in-flight = 50, idempotent = false }\n[timeline]\n\
         steps = [\
         { at = '9s', do = 'latency', from = 'kafka-2', to = 'kafka-1', latency = '80ms' }]";
-    let run = tests::allowing_outages(run_source(source, "x", 1));
-    assert!(run.clients[0].longest_wait.as_secs() > 6 && run.violations.is_empty());
+    let run = run_source(source, "x", 1);
+    assert!(run.clients[0].longest_wait.as_secs() > 6);
+    assert_eq!(tests::allowing_outages(&run).violations, []);
 }
 
 #[test]

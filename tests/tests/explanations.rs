@@ -3,8 +3,8 @@
 
 use explore::diagnosis;
 use report::style::Style;
+use runner::Case;
 use runner::RunObserver;
-use scenario::plan;
 
 /// Runs a scenario and returns its short report. `clients` holds pairs of client id and workload.
 fn report(seconds: u32, cluster: &str, clients: &[(&str, &str)], steps: &str) -> String {
@@ -17,8 +17,7 @@ fn report(seconds: u32, cluster: &str, clients: &[(&str, &str)], steps: &str) ->
     let scenario = scenario::parse(&source, "x")
         .unwrap_or_else(|problems| panic!("{}", scenario::render(&problems, false)));
     let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
-    let plan = plan::make_plan(&scenario, &cluster, 1);
-    let run = diagnosis::run(&plan, &cluster, &mut RunObserver::default());
+    let run = diagnosis::run(&Case::new(&scenario, &cluster, 1), &mut RunObserver::default());
     render::text::short(&run, &Style { colour: false, width: 400 })
 }
 
@@ -256,8 +255,7 @@ fn the_founding_reports_fit_a_terminal() {
     ] {
         let (scenario, cluster) =
             tests::load(&tests::root().join(format!("scenarios/library/{name}.toml")));
-        let plan = plan::make_plan(&scenario, &cluster, 1);
-        let run = diagnosis::run(&plan, &cluster, &mut RunObserver::default());
+        let run = diagnosis::run(&Case::new(&scenario, &cluster, 1), &mut RunObserver::default());
         let report = render::text::short(&run, &Style { colour: false, width: 80 });
         assert!(report.lines().count() <= 24 && report.contains(mitigation), "{report}");
     }

@@ -108,7 +108,7 @@ fn a_slow_reassignment_violates_no_invariant() {
         steps = [{{ at = "45s", do = "reassign-partitions", topic = "big", replicas = {after} }}]
         "#
     );
-    let run = tests::allowing_outages(tests::run_source(&source, "slow-reassignment", 1));
-    assert_eq!(run.verdict, Verdict::Pass, "{}", problems(&run));
+    let run = tests::run_source(&source, "slow-reassignment", 1);
+    assert_eq!(tests::allowing_outages(&run).verdict, Verdict::Pass, "{}", problems(&run));
     assert!(run.clients.iter().any(|client| client.longest_wait > Duration::from_secs(6)));
 }

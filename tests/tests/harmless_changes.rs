@@ -6,7 +6,7 @@
 use std::fs;
 
 use machine::{Duration, Instant};
-use runner::RunObserver;
+use runner::Case;
 use scenario::action::{Action, ActionKind, DiskAction};
 use scenario::plan::{self, Plan, PlannedStep, Trigger};
 use scenario::selector::Selector;
@@ -83,7 +83,7 @@ fn a_negligible_fault_does_not_mask_violations() {
             let fails = |seed| {
                 let mut plan = plan::make_plan(&scenario, &cluster, seed);
                 add_fault(&mut plan, kind, undo.as_ref(), number);
-                let run = runner::run(&plan, &cluster, &mut RunObserver::default());
+                let run = Case::of_plan(plan, &cluster).run();
                 run.violations
                     .iter()
                     .any(|violation| violation.invariant == invariant_named(stem(&path)))

@@ -46,7 +46,7 @@ fn random_holds_violate_no_invariant() {
     for seed in seeds_or(1..=10) {
         for (quorum, prefix) in [("zookeeper", "zk"), ("controllers", "controller")] {
             let source = random_holds(quorum, prefix, seed);
-            let run = allowing_outages(run_source(&source, "holds", seed));
+            let run = allowing_outages(&run_source(&source, "holds", seed));
             assert!(run.violations.is_empty(), "seed {seed}: {}\n{source}", problems(&run));
         }
     }

@@ -241,7 +241,7 @@ fn a_batch_may_wait_for_a_coordinator_that_cannot_store_its_transaction() {
         produce = { topic = "t", rate = "1/s", transactional = true, commit-after = "10ms" }
         [timeline]
         steps = [{ at = "10s", do = "kill", nodes = "kafka-3" }]"#;
-    assert_eq!(problems(&tests::allowing_outages(run(120, rest, 1))), "");
+    assert_eq!(problems(&tests::allowing_outages(&run(120, rest, 1))), "");
 }
 
 #[test]
@@ -261,7 +261,7 @@ fn a_member_that_waits_for_its_output_cannot_join_for_new_partitions() {
           { at = "10s", do = "stop", nodes = "kafka-4" },
           { at = "15s", do = "add-partitions", topic = "t", partitions = 2 },
         ]"#;
-    assert_eq!(problems(&tests::allowing_outages(run(40, rest, 1))), "");
+    assert_eq!(problems(&tests::allowing_outages(&run(40, rest, 1))), "");
 }
 
 #[test]

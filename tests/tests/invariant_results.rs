@@ -6,6 +6,7 @@ use explore::chaos::ChaosSource;
 use report::rule::Rule;
 use report::run::Run;
 use report::style::Style;
+use runner::Case;
 use runner::invariant_list;
 use scenario::kafka_variant::KafkaVariant;
 use tests::{corpus, run_scenario, run_source, scenarios};
@@ -75,8 +76,7 @@ fn every_invariant_holds_in_some_scenario() {
     let generated = (1..=200).map(|seed| {
         let source = ChaosSource::KafkaVariant(KafkaVariant::KRAFT);
         let (scenario, cluster) = source.generate(seed).expect("the scenario is valid");
-        let plan = scenario::plan::make_plan(&scenario, &cluster, seed);
-        runner::run(&plan, &cluster, &mut runner::RunObserver::default())
+        Case::new(&scenario, &cluster, seed).run()
     });
     for run in paths.iter().map(|path| run_scenario(path, 1)).chain(generated) {
         missing.retain(|invariant| !run.invariants.held.contains(invariant));

@@ -9,6 +9,8 @@ use cluster::diagnostic::Diagnostic;
 use rehearsal::{Run, Verdict};
 use render::kafka_variants::VariantTable;
 use report::run_data;
+use report::verdict::Conclusion;
+use runner::Case;
 use runner::RunObserver;
 use tests::{is_thorough, library_sample, problems, root, scenarios, stem};
 
@@ -75,14 +77,14 @@ fn run_on(path: &Path, kafka_variant: &str, seed: u64) -> Option<Run> {
         return None;
     }
     let mut observer = RunObserver { builds_recording: true, ..RunObserver::default() };
-    let mut run = runner::run(&plan, &cluster, &mut observer);
+    let mut run = Case::of_plan(plan, &cluster).run_with(&mut observer);
     run.kafka_variant = Some(kafka_variant.to_owned());
     Some(run)
 }
 
 /// Returns true if all violations concern the scenario's expectations or outages. Their time limits
 /// were written for another Kafka version or mode.
-fn keeps_guarantees(run: &Run) -> bool {
+fn keeps_guarantees(run: &Conclusion) -> bool {
     run.violations
         .iter()
         .all(|violation| violation.invariant == "expect" || violation.is_about_outages())
@@ -95,14 +97,13 @@ fn library_scenarios_keep_their_guarantees_in_the_other_mode() {
     for path in library_sample().iter().filter(|path| !stem(path).contains("reference-load")) {
         let (_, original) = tests::load(path);
         let kafka_variant = if original.is_kraft() { "3.9-zookeeper" } else { "4.4-kraft" };
-        let Some(mut run) = run_on(path, kafka_variant, 1) else { continue };
-        if stem(path) == "broker-disk-full" {
-            // The scenario restarts a broker on a full disk, which triggers this bug in Kafka 4.
-            run.violations.retain(|violation| {
-                violation.kind.known().is_none_or(|known| known.name != "recovery-deletes-log")
-            });
-        }
-        assert!(keeps_guarantees(&run), "{}: {}", run.title(), problems(&run));
+        let Some(run) = run_on(path, kafka_variant, 1) else { continue };
+        // The scenario restarts a broker on a full disk, which triggers this bug in Kafka 4.
+        let conclusion = tests::allowing(&run, |violation| {
+            stem(path) == "broker-disk-full"
+                && violation.kind.known().is_some_and(|known| known.name == "recovery-deletes-log")
+        });
+        assert!(keeps_guarantees(&conclusion), "{}: {}", run.title(), problems(&run));
         if !original.is_kraft() {
             for line in run_data::timeline(&run).iter() {
                 let text = format!("{} {:?}", line.message, line.rule);

@@ -10,6 +10,7 @@ use render::sweep::{SweepSummary, SweptRun};
 use report::known::ViolationKind;
 use report::run::{Run, Verdict, Violation};
 use report::style::Style;
+use runner::Case;
 use runner::invariant_list::{self, KnownIssue, describe_known};
 use scenario::kafka_variant::KafkaVariant;
 use scenario::{Scenario, TargetCluster};
@@ -314,12 +315,12 @@ fn the_same_symptom_from_an_injected_bug_is_not_a_known_issue() {
     let mut others = FailingScenario::all();
     others.retain(|other| other.source.contains("injected-bugs"));
     let violations: Vec<_> =
-        others.iter().map(|other| run_source(&other.source, "bug", 1).violations).collect();
+        others.iter().map(|other| run_source(&other.source, "bug", 1).violations.clone()).collect();
     let mut without_counterpart = Vec::new();
     for issue in KnownIssue::ALL {
         let issue_source = source_of(scenario_of(*issue));
         let invariant = invariant_named(scenario_of(*issue));
-        let known = run_source(&issue_source, "known", 1).violations;
+        let known = run_source(&issue_source, "known", 1).violations.clone();
         let symptom = known
             .iter()
             .find(|violation| violation.invariant == invariant && violation.kind.known().is_some());
@@ -346,8 +347,7 @@ fn the_same_symptom_from_an_injected_bug_is_not_a_known_issue() {
             }
             let scenario = with_all_triggers(scenario)?;
             let moved = TargetCluster::FromScenario.resolve(&scenario).ok()?;
-            let plan = scenario::plan::make_plan(&scenario, &moved, scenario.seed.unwrap_or(1));
-            let run = runner::run(&plan, &moved, &mut runner::RunObserver::default());
+            let run = Case::new(&scenario, &moved, scenario.seed.unwrap_or(1)).run();
             let kind = &run.violations.iter().find(is_symptom)?.kind;
             assert!(kind.known().is_none(), "{} is misclassified as {kind:?}", other.name);
             Some(())

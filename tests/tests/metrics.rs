@@ -11,8 +11,8 @@ use monitoring::{Naming, NamingPreset};
 use report::metrics::Metrics;
 use report::run::Verdict;
 use report::run_data;
+use runner::Case;
 use runner::{RunObserver, ScrapeOptions};
-use scenario::plan::make_plan;
 use tests::real_metrics::{KAFKA_VERSIONS, compared_metrics, recording_path};
 use tests::{assert_generated, corpus, problems, run_observed, run_source, stem};
 
@@ -107,8 +107,7 @@ fn gauges_go_through_the_same_values_as_on_real_kafka() {
             let scenario = scenario::move_to_variant(&scenario, &cluster, model).expect("it fits");
             let cluster = scenario.build_cluster(None).expect("it has its own cluster");
             let runs = Vec::from_iter((1..=6).map(|seed| {
-                let run =
-                    runner::run(&make_plan(&scenario, &cluster, seed), &cluster, &mut scrapes());
+                let run = Case::new(&scenario, &cluster, seed).run_with(&mut scrapes());
                 simulated(run_data::metrics(&run).expect("the run was scraped"))
             }));
             let real = recorded(&recording_path(&path, version));

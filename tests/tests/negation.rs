@@ -6,7 +6,8 @@
 use cluster::Cluster;
 use machine::Duration;
 use report::run::{ExpectationKind, Run, Verdict};
-use runner::RunObserver;
+use report::verdict::{Conclusion, Finding};
+use runner::Case;
 use scenario::action::ActionKind;
 use scenario::build::START;
 use scenario::condition::StatedCondition;
@@ -66,7 +67,7 @@ fn postpone(plan: &mut Plan) {
 fn run_changed(plan: &Plan, cluster: &Cluster, change: impl Fn(&mut Plan)) -> Run {
     let mut plan = plan.clone();
     change(&mut plan);
-    runner::run(&plan, cluster, &mut RunObserver::default())
+    Case::of_plan(plan, cluster).run()
 }
 
 /// Asserts that none of the changed expectations held, and that each of them is enough to prevent a
@@ -76,10 +77,8 @@ fn assert_none_held(run: &Run, is_changed: impl Fn(&report::run::Expectation) ->
         run.expectations.iter().filter(|expectation| is_changed(expectation)).collect();
     for expectation in &changed {
         assert!(!expectation.has_held(), "{}: {expectation:?}", run.scenario);
-        let mut alone = Run::new(run.scenario.clone(), run.seed);
-        alone.is_complete = true;
-        alone.expectations = vec![(*expectation).clone()];
-        alone.conclude();
+        let findings = vec![Finding::Expectation((*expectation).clone())];
+        let alone = Conclusion::of(findings, true, run.end());
         assert!(alone.verdict != Verdict::Pass && run.verdict != Verdict::Pass, "{expectation:?}");
     }
     changed.len()

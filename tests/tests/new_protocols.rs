@@ -4,8 +4,8 @@
 use explore::diagnosis;
 use rehearsal::{Run, TargetCluster, Verdict};
 use report::style::Style;
+use runner::Case;
 use runner::RunObserver;
-use scenario::plan;
 
 /// A 70 s scenario with three Kafka 4.4 brokers. `settings` must be empty or end with a comma.
 fn source(settings: &str, produce: &str, consume: &str, step: &str) -> String {
@@ -35,7 +35,7 @@ fn run(settings: &str, produce: &str, consume: &str, step: &str) -> Run {
     let scenario = scenario.expect("the scenario is valid");
     let cluster =
         TargetCluster::FromScenario.resolve(&scenario).expect("the scenario matches the cluster");
-    diagnosis::run(&plan::make_plan(&scenario, &cluster, 1), &cluster, &mut RunObserver::default())
+    diagnosis::run(&Case::new(&scenario, &cluster, 1), &mut RunObserver::default())
 }
 
 /// The short report, on lines that are not wrapped.
@@ -55,7 +55,7 @@ fn a_leader_that_cannot_reach_the_coordinator_does_not_fence_producers() {
             "",
             partition,
         );
-        let run = tests::allowing_outages(run);
+        let run = tests::allowing_outages(&run);
         assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.violations);
     }
 }
@@ -166,6 +166,6 @@ fn a_leader_may_wait_for_a_coordinator_that_has_been_replaced() {
         "replica.socket.timeout.ms" = 3000, "controller.socket.timeout.ms" = 3000,"#;
     let pause = r#"{ at = "40s", do = "pause", nodes = "kafka-3" }"#;
     let run = run(settings, r#"transactional = true, commit-after = "10ms""#, "", pause);
-    let run = tests::allowing_outages(run);
+    let run = tests::allowing_outages(&run);
     assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.violations);
 }

@@ -198,6 +198,6 @@ fn a_large_minimum_fetch_size_causes_an_outage_only_with_a_long_wait() {
 
     let long_wait = run(1500);
     assert_eq!(long_wait.verdict, Verdict::Fail);
-    let long_wait = allowing_outages(long_wait);
+    let long_wait = allowing_outages(&long_wait);
     assert_eq!(long_wait.verdict, Verdict::Pass, "{}", problems(&long_wait));
 }

@@ -12,8 +12,8 @@ use kafka_client::event::RequestFailure;
 use machine::{Rng, RngKey};
 use report::run::Run;
 use report::time::Micros;
+use runner::Case;
 use runner::RunObserver;
-use scenario::plan;
 use tests::seeds_or;
 
 const SECOND: u64 = 1_000_000;
@@ -82,7 +82,7 @@ fn run(seed: u64) -> (Run, NaiveObserver, String) {
         }
     };
     let mut listener = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
-    let run = runner::run(&plan::make_plan(&scenario, &cluster, seed), &cluster, &mut listener);
+    let run = Case::new(&scenario, &cluster, seed).run_with(&mut listener);
     let mut kills = kill_times(&run, "p").into_iter().peekable();
     for (at, event) in events {
         while let Some(killed_at) = kills.next_if(|killed_at| *killed_at < at) {

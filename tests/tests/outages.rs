@@ -1,7 +1,7 @@
 //! Tests when client outages start and end.
 
 use report::run::{Run, Verdict};
-use runner::{RunObserver, run};
+use runner::Case;
 use scenario::plan;
 
 #[test]
@@ -52,7 +52,7 @@ outage = [{{ operation = "produce(p1)", begins = "dark - 1s..dark + 1s", {outage
         let scenario = scenario::parse(&source, "clients").expect("the scenario parses");
         let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
         let plan = plan::make_plan(&scenario, &cluster, 1);
-        let run = run(&plan, &cluster, &mut RunObserver::default());
+        let run = Case::of_plan(plan, &cluster).run();
         assert_eq!(run.verdict, Verdict::Pass, "{steps}: {:?}", run.violations);
         assert_eq!(run.impact.outages.len(), count, "{steps}: {:?}", run.impact.outages);
     }
@@ -65,7 +65,7 @@ fn run_of(cluster: &str, rest: &str) -> Run {
     );
     let scenario = scenario::parse(&source, "clients").expect("the scenario parses");
     let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
-    run(&plan::make_plan(&scenario, &cluster, 1), &cluster, &mut RunObserver::default())
+    Case::new(&scenario, &cluster, 1).run()
 }
 
 #[test]
@@ -116,8 +116,7 @@ fn an_outage_names_the_error_that_its_client_saw() {
         );
         let scenario = scenario::parse(&source, "dynamic").expect("the scenario parses");
         let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
-        let plan = plan::make_plan(&scenario, &cluster, 1);
-        let run = runner::run(&plan, &cluster, &mut RunObserver::default());
+        let run = Case::new(&scenario, &cluster, 1).run();
         assert_eq!(run.impact.outages[0].errors, [error]);
     }
 }

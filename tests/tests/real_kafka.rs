@@ -299,7 +299,7 @@ fn the_model_reproduces_the_issues_that_were_seen_with_the_apache_engine() {
                 let source = read(&root().join(file)).replace("\nseed ", "\n# seed ");
                 tests::run_source(&source, name, seed)
             };
-            let mut violations = (1..=SEEDS).flat_map(|seed| run("", seed).violations);
+            let mut violations = (1..=SEEDS).flat_map(|seed| run("", seed).violations.clone());
             assert!(
                 violations.any(|violation| violation
                     .kind

@@ -10,6 +10,7 @@ use machine::{Duration, Rng, RngKey, SortedSet};
 use render::{html, text};
 use report::run::Run;
 use report::style::Style;
+use runner::Case;
 use runner::RunObserver;
 use scenario::action::ActionKind;
 use scenario::client::{Acks, ClientWorkload, ProducerWorkload};
@@ -107,7 +108,7 @@ fn small_scenario(seed: u64) -> String {
 /// Returns the number of causes and changes that were verified. The report must contain `phrases`.
 fn verify(plan: &Plan, cluster: &Cluster, phrases: &[&str]) -> usize {
     let mut observer = RunObserver { builds_recording: true, ..RunObserver::default() };
-    let run = diagnosis::run(plan, cluster, &mut observer);
+    let run = diagnosis::run(&Case::of_plan(plan.clone(), cluster), &mut observer);
     let context = format!("{} with seed {}", plan.scenario, plan.seed);
     let report = words(&text::short(&run, &Style { colour: false, width: 100 }));
     for phrase in phrases {
@@ -126,7 +127,7 @@ fn verify(plan: &Plan, cluster: &Cluster, phrases: &[&str]) -> usize {
             let (mut plan, mut cluster) = (plan.clone(), cluster.clone());
             edit(&mut plan, &mut cluster);
             cluster.topics.clone_from(&plan.topics);
-            let rerun = runner::run(&plan, &cluster, &mut RunObserver::default());
+            let rerun = Case::of_plan(plan, &cluster).run();
             measure(&diagnosis["subject"], &json, &to_json(&rerun))
         };
         let before = amount(&diagnosis["amount"]);

@@ -6,8 +6,8 @@ use cluster::Cluster;
 use explore::chaos::ChaosSource;
 use explore::shrink::shrink;
 use rehearsal::{Run, TargetCluster, Verdict};
-use runner::RunObserver;
-use scenario::{Scenario, plan};
+use runner::Case;
+use scenario::Scenario;
 use tests::{root, seeds_or};
 
 fn load(source: &str, file: &str) -> (Scenario, Cluster) {
@@ -18,7 +18,7 @@ fn load(source: &str, file: &str) -> (Scenario, Cluster) {
 }
 
 fn run(scenario: &Scenario, cluster: &Cluster, seed: u64) -> Run {
-    runner::run(&plan::make_plan(scenario, cluster, seed), cluster, &mut RunObserver::default())
+    Case::new(scenario, cluster, seed).run()
 }
 
 /// Shrinks a run, then runs the result as if it were a file in another directory. Returns the

@@ -7,8 +7,7 @@ use std::path::Path;
 
 use cluster::Severity;
 use report::run::Verdict;
-use runner::RunObserver;
-use scenario::plan;
+use runner::Case;
 use tests::{problems, root, scenarios, stem};
 
 fn passes(path: &Path, seed: u64) -> Result<(), String> {
@@ -17,8 +16,7 @@ fn passes(path: &Path, seed: u64) -> Result<(), String> {
     if !cluster.findings.iter().any(|finding| finding.severity == Severity::Error) {
         return Err(format!("{name}: no errors found in the cluster files"));
     }
-    let plan = plan::make_plan(&scenario, &cluster, seed);
-    let run = runner::run(&plan, &cluster, &mut RunObserver::default());
+    let run = Case::new(&scenario, &cluster, seed).run();
     match run.verdict {
         Verdict::Pass => Ok(()),
         _ => Err(format!("{name} with seed {seed}:\n{}", problems(&run))),

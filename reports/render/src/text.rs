@@ -206,11 +206,7 @@ const EXEMPTED: &str = "Exempted violations";
 pub(crate) const NOT_LISTED: &str = "not listed";
 
 pub(crate) fn verdict_text(verdict: Verdict, style: &Style) -> String {
-    match verdict {
-        Verdict::Pass => style.paint(Paint::Success, "PASS"),
-        Verdict::Inconclusive => style.paint(Paint::Warning, "INCONCLUSIVE"),
-        Verdict::Fail => style.paint(Paint::Failure, "FAIL"),
-    }
+    style.paint(verdict.paint(), verdict.word())
 }
 
 /// Formats the application's results and, unless the run passed, its last lines of output.

@@ -13,19 +13,20 @@ use report::run_data;
 use report::style::Style;
 use report::time::duration;
 use report::timeline::{Timeline, TimelineEntry, TimelineKind};
+use report::verdict::{Conclusion, Finding};
 use serde_json::json;
 
 fn line(at: u64, kind: TimelineKind, node: &str, message: &str) -> TimelineEntry {
     TimelineEntry::new(at, kind, node, locales::Message::verbatim(message))
 }
 
-fn expectation(condition: &str, status: ExpectationStatus, explanation: &str) -> Expectation {
-    Expectation::new(
+fn expectation(condition: &str, status: ExpectationStatus, explanation: &str) -> Finding {
+    Finding::Expectation(Expectation::new(
         ExpectationKind::Condition,
         condition.to_owned(),
         status,
         explanation.to_owned(),
-    )
+    ))
 }
 
 /// The leader is killed, and all expectations are met.
@@ -45,8 +46,9 @@ fn passed() -> Run {
     client.given_up = 5;
     client.longest_wait = duration(4_522_000);
 
-    let mut run = Run::new("lose-the-leader".to_owned(), 7);
-    run.is_complete = true;
+    let held = expectation("eventually zk.quorum", ExpectationStatus::Held, "came true at 20.401s");
+    let conclusion = Conclusion::of(vec![held], true, duration(60_000_000));
+    let mut run = Run::new("lose-the-leader".to_owned(), 7, conclusion);
     run.fingerprint = "00a1b2c3d4e5f607".to_owned();
     run.clients = vec![client];
     run.impact.outages = vec![
@@ -59,8 +61,6 @@ fn passed() -> Run {
         "kill zk-3".to_owned(),
         vec!["zk-3".to_owned()],
     )];
-    run.expectations =
-        vec![expectation("eventually zk.quorum", ExpectationStatus::Held, "came true at 20.401s")];
     run.coverage_points = vec!["connection-loss".to_owned(), "leader-elected".to_owned()];
     *run_data::timeline_mut(&mut run) = Timeline::from_iter([
         line(612_000, TimelineKind::KeyEvent, "zk-3", "leads epoch 1"),
@@ -83,36 +83,36 @@ fn passed() -> Run {
     run.statistics.simulated_seconds_per_cpu_second = 240.0;
     run.statistics.peak_memory_bytes = 23 << 20;
     run.reproduce = "rehearsal run lose-the-leader --seed 7".to_owned();
-    run.conclude();
     run
 }
 
 /// A server reverts to an older epoch, and there is an unexpected outage.
 fn failed() -> Run {
-    let mut run = passed();
-    run.seed = 8;
-    run.violations = vec![Violation::new(
-        Rule::ZooKeeperEpochOrder,
+    violating(Rule::ZooKeeperEpochOrder)
+}
+
+fn violating(rule: Rule) -> Run {
+    let mut violation = Violation::new(
+        rule,
         "A server never goes back to an older epoch.".to_owned(),
         duration(20_000_100),
         "zk-3 had accepted epoch 2 and now has 1".to_owned(),
         ViolationKind::Scenario,
-    )];
-    run.violations[0].preceding_steps = vec!["20.000s ! down kill zk-3".to_owned()];
+    );
+    violation.preceding_steps = vec!["20.000s ! down kill zk-3".to_owned()];
+    let mut run = passed().with_finding(Finding::Violation(violation));
+    run.seed = 8;
     run.impact.outages[0].expected = None;
     run.reproduce = "rehearsal run lose-the-leader --seed 8".to_owned();
-    run.conclude();
     run
 }
 
 fn inconclusive() -> Run {
-    let mut run = passed();
+    let reason = InconclusiveKind::StepNotExecuted.with("step `down` never fired".to_owned());
+    let mut run = passed().with_finding(Finding::Inconclusive(reason));
     run.seed = 9;
-    run.inconclusive_reasons =
-        vec![InconclusiveKind::StepNotExecuted.with("step `down` never fired".to_owned())];
     run.impact.outages = Vec::new();
     run.reproduce = "rehearsal run lose-the-leader --seed 9".to_owned();
-    run.conclude();
     run
 }
 
@@ -267,13 +267,12 @@ fn the_summary_of_many_runs_lists_failures_first() {
 fn runs_with_the_same_failure_are_grouped() {
     let mut summary = SweepSummary::default();
     for seed in 1..=30 {
-        let mut run = if seed % 2 == 0 { failed() } else { passed() };
+        let mut run = match seed {
+            20 => violating(Rule::CommittedWriteLost),
+            _ if seed % 2 == 0 => failed(),
+            _ => passed(),
+        };
         run.seed = seed;
-        if seed == 20 {
-            run.violations
-                .iter_mut()
-                .for_each(|violation| violation.invariant = Rule::CommittedWriteLost);
-        }
         summary.add_run(&run, &[]);
     }
     let style = Style::default();
@@ -320,27 +319,29 @@ fn an_interrupted_command_does_not_pass() {
 
 #[test]
 fn a_report_without_a_cluster_is_only_about_the_guests() {
-    let mut run = Run::new("register".to_owned(), 7);
-    run.has_guests = true;
-    run.has_only_guests = true;
-    run.reproduce = "cargo test".to_owned();
-    run.is_complete = true;
-    run.conclude();
+    let run_with = |findings, is_complete| {
+        let conclusion = Conclusion::of(findings, is_complete, duration(0));
+        let mut run = Run::new("register".to_owned(), 7, conclusion);
+        run.has_guests = true;
+        run.has_only_guests = true;
+        run.reproduce = "cargo test".to_owned();
+        run
+    };
+    let run = run_with(Vec::new(), true);
     assert_eq!(
         text::short(&run, &Style::default()),
         "PASS  register  seed 7\nNo guest failed.\n\nReplay: cargo test\n"
     );
 
-    run.is_complete = false;
-    run.expectations = vec![expectation("always up(a)", ExpectationStatus::NotEvaluated, "")];
-    run.violations = vec![Violation::new(
+    let open = expectation("always up(a)", ExpectationStatus::NotEvaluated, "");
+    let panic = Violation::new(
         Rule::Guest,
         String::new(),
         duration(2_000_000),
         "a panicked".to_owned(),
         ViolationKind::Scenario,
-    )];
-    run.conclude();
+    );
+    let run = run_with(vec![open, Finding::Violation(panic)], false);
     assert_eq!(
         text::short(&run, &Style::default()),
         "FAIL  register  seed 7\nGuest failure at 2.000 s: a panicked.\n\nReplay: cargo test\n"

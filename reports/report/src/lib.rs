@@ -50,4 +50,5 @@ pub mod sweep_scope;
 pub mod time;
 pub mod timeline;
 pub mod traffic;
-mod verdict;
+#[warn(missing_docs)]
+pub mod verdict;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::apache_build::{ApacheBuild, Instrumentation};
 use crate::application::ApplicationReport;
@@ -21,21 +21,13 @@ use crate::rule::Rule;
 use crate::style::Style;
 use crate::time::{optional_seconds, seconds};
 use crate::timeline::Timeline;
-
-/// The overall result of a run, from best to worst.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Verdict {
-    /// No invariant was violated, and all expectations were met.
-    Pass,
-    /// Nothing failed, but the run deviated from the scenario, or an expectation could not be
-    /// evaluated. For example, a step never fired or had no effect.
-    Inconclusive,
-    /// An invariant was violated, or an expectation was not met.
-    Fail,
-}
+pub use crate::verdict::Verdict;
+use crate::verdict::{Conclusion, Finding};
 
 /// One finished run. All times are simulated time since its start.
+///
+/// A run dereferences to its [`Conclusion`], so `run.verdict`, `run.violations` and
+/// `run.expectations` can be read, but not changed.
 ///
 /// Fields are never removed from the JSON format, but new ones may be added.
 #[derive(Clone, Serialize)]
@@ -47,20 +39,11 @@ pub struct Run {
     pub description: String,
     /// The seed from which all random choices were derived.
     pub seed: u64,
-    /// The overall result. Only [`Self::conclude`] sets it.
-    pub verdict: Verdict,
-    /// Whether the run reached the end of its scenario without being aborted.
-    #[serde(rename = "complete")]
-    pub is_complete: bool,
+    #[serde(flatten)]
+    conclusion: Conclusion,
     /// The rolling hash over all steps, as 16 hex digits. The same seed gives the same hash on
     /// every machine.
     pub fingerprint: String,
-    /// The violated invariants and unmet expectations that fail the run.
-    pub violations: Vec<Violation>,
-    /// Violations caused by known issues that the scenario accepts. They do not fail the run.
-    pub accepted: Vec<Violation>,
-    /// The reasons why the run cannot pass even if it has no violations.
-    pub inconclusive_reasons: Vec<InconclusiveReason>,
     /// The settings and features that affect this run but are not simulated.
     pub not_simulated: Vec<NotSimulated>,
     /// What a reader of the verdict must know about the cluster, such as a substituted version.
@@ -104,8 +87,9 @@ pub struct Run {
     pub exempt_periods: Vec<ExemptPeriod>,
     /// The steps that were executed, in order.
     pub steps: Vec<ExecutedStep>,
-    /// The result of each expectation.
-    pub expectations: Vec<Expectation>,
+    /// The coverage points that at least one run of the scenario must reach.
+    #[serde(skip)]
+    pub sometimes: Vec<String>,
     /// The coverage points that were reached, sorted.
     #[serde(skip)]
     pub coverage_points: Vec<String>,
@@ -614,19 +598,23 @@ pub struct Statistics {
     pub peak_memory_bytes: u64,
 }
 
+impl std::ops::Deref for Run {
+    type Target = Conclusion;
+
+    fn deref(&self) -> &Conclusion {
+        &self.conclusion
+    }
+}
+
 impl Run {
-    /// Creates an empty result. Its verdict is inconclusive until the runner sets it.
-    pub fn new(scenario: String, seed: u64) -> Self {
+    /// Creates a run with its conclusion. The other fields describe it, and are empty.
+    pub fn new(scenario: String, seed: u64, conclusion: Conclusion) -> Self {
         Self {
             scenario,
             description: String::new(),
             seed,
-            verdict: Verdict::Inconclusive,
-            is_complete: false,
+            conclusion,
             fingerprint: String::new(),
-            violations: Vec::new(),
-            accepted: Vec::new(),
-            inconclusive_reasons: Vec::new(),
             not_simulated: Vec::new(),
             warnings: Vec::new(),
             kafka_variant: None,
@@ -644,7 +632,7 @@ impl Run {
             exemptions: Vec::new(),
             exempt_periods: Vec::new(),
             steps: Vec::new(),
-            expectations: Vec::new(),
+            sometimes: Vec::new(),
             coverage_points: Vec::new(),
             timeline: Timeline::default(),
             final_state: Vec::new(),
@@ -662,6 +650,16 @@ impl Run {
             requests: None,
             mitigated_runs: Vec::new(),
         }
+    }
+
+    /// The run with a finding that takes other runs to establish, such as a replay that differs. No
+    /// finding improves a verdict to a pass.
+    #[must_use]
+    pub fn with_finding(mut self, finding: Finding) -> Self {
+        let mut findings = self.findings();
+        findings.push(finding);
+        self.conclusion = Conclusion::of(findings, self.is_complete, self.end());
+        self
     }
 
     /// The scenario name, followed by the Kafka version and mode if one was requested.
@@ -699,7 +697,14 @@ impl Run {
     /// unexplained violations take precedence over known issues. If the run did not fail, this is
     /// the earliest accepted violation.
     pub fn main_violation(&self) -> Option<&Violation> {
-        let first = self.violations.first().or(self.accepted.first())?;
+        let file_error = self.violations.first().filter(|violation| violation.is_file_error());
+        file_error.or_else(|| self.main_violation_of_events())
+    }
+
+    /// Like [`Self::main_violation`], apart from the errors in the cluster's files.
+    pub fn main_violation_of_events(&self) -> Option<&Violation> {
+        let first = self.violations.iter().find(|violation| !violation.is_file_error());
+        let first = first.or(self.accepted.first())?;
         if first.kind.known().is_none() {
             return Some(first);
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use crate::run::{ExpectationStatus, Run, Verdict, Violation};
+use crate::run::{ExpectationStatus, Run, Violation};
 use crate::service::QuorumKind;
 
 impl Run {
@@ -19,12 +19,7 @@ impl Run {
     /// duplicated: no
     /// ```
     pub fn summary(&self) -> String {
-        let verdict = match self.verdict {
-            Verdict::Pass => "PASS",
-            Verdict::Inconclusive => "INCONCLUSIVE",
-            Verdict::Fail => "FAIL",
-        };
-        let mut lines = vec![verdict.to_owned()];
+        let mut lines = vec![self.verdict.word().to_owned()];
         lines.push(list("violations", self.violations.iter().map(violation_name)));
         if !self.accepted.is_empty() {
             lines.push(list("accepted", self.accepted.iter().map(violation_name)));

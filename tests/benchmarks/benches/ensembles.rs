@@ -5,6 +5,7 @@
 //! `docs/explanation/benchmarks.md`.
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
+use runner::Case;
 use runner::RunObserver;
 use scenario::plan;
 
@@ -16,11 +17,7 @@ fn simulate(servers: u32, seconds: u32, clients: &str) {
     );
     let scenario = scenario::parse(&source, "bench.toml").expect("the scenario is valid");
     let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
-    let run = runner::run(
-        &plan::make_plan(&scenario, &cluster, 1),
-        &cluster,
-        &mut RunObserver::default(),
-    );
+    let run = Case::new(&scenario, &cluster, 1).run();
     assert!(run.violations.is_empty(), "{:?}", run.violations);
 }
 

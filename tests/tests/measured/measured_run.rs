@@ -11,6 +11,7 @@ use kafka_client::event::KafkaClientEvent;
 use machine::{Event as _, Level};
 use report::run::Run;
 use report::time::Micros;
+use runner::Case;
 use runner::RunObserver;
 use runner::deploy::{Deployment, Node};
 use scenario::plan;
@@ -90,7 +91,7 @@ impl MeasuredRun {
             }
         };
         let mut observer = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
-        let (run, deployment) = runner::run_for_final_state(&plan, &cluster, &mut observer);
+        let (run, deployment) = Case::of_plan(plan, &cluster).run_for_final_state(&mut observer);
         let brokers = Events(brokers);
         let clients = Events(clients);
         let servers = Events(servers);

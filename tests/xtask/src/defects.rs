@@ -26,6 +26,7 @@ use clap::Args;
 use cluster::Cluster;
 use explore::chaos::ChaosSource;
 use explore::parallel::{self, cores};
+use runner::Case;
 use runner::{RunObserver, invariant_list};
 use scenario::kafka_variant::KafkaVariant;
 use scenario::mechanisms::{MechanismOverrides, deviations};
@@ -223,12 +224,11 @@ fn violated_invariants(seed: u64, bugs: &[&Bug]) -> BTreeSet<String> {
 /// Returns the violated invariants. Violations attributed to known issues count only if all of
 /// `bugs` are historical.
 fn run(scenario: &Scenario, cluster: &Cluster, seed: u64, bugs: &[&Bug]) -> BTreeSet<String> {
-    let plan = plan::make_plan(scenario, cluster, seed);
-    let run = runner::run(&plan, cluster, &mut RunObserver::default());
+    let run = Case::new(scenario, cluster, seed).run();
     let counts_known = bugs.iter().all(|bug| bug.is_historical);
-    let all = run.violations.into_iter().chain(run.accepted);
+    let all = run.violations.iter().chain(&run.accepted);
     all.filter(|violation| counts_known || violation.kind.known().is_none())
-        .map(|violation| violation.invariant)
+        .map(|violation| violation.invariant.to_string())
         .collect()
 }
 

@@ -13,8 +13,9 @@ use kafka_wire::release::KafkaRelease;
 use kafka_wire::topic_names;
 use kraft::metadata::{MetadataDelta, MetadataImage};
 use report::rule::Rule;
-use report::run::{ExpectationStatus, Run, Verdict};
+use report::run::{Run, Verdict};
 use report::time::Micros;
+use runner::Case;
 use runner::{Engine, RunObserver};
 use scenario::action::ActionKind;
 use scenario::admin::AdminToolCommand;
@@ -194,7 +195,7 @@ impl Observation {
             on_progress: Some(&mut on_progress),
             ..RunObserver::default()
         };
-        let run = engine.run(plan, cluster, &mut callbacks);
+        let run = Case::of_plan(plan.clone(), cluster).on(engine).run_with(&mut callbacks);
         observer.finish(&run)
     }
 
@@ -469,20 +470,16 @@ impl Observer {
             .collect();
 
         // The verdict must not depend on those expectations either.
-        let mut run = run.clone();
+        let mut verdict = run.verdict;
         if self.is_moved {
-            run.violations.retain(|violation| {
-                violation.invariant != Rule::Expect && violation.invariant != Rule::Outage
-            });
-            run.expectations
-                .retain(|expectation| expectation.status != ExpectationStatus::Violated);
-            run.conclude();
+            let mut rules = run.violations.iter().map(|violation| violation.invariant);
+            let has_failure = rules.any(|rule| !matches!(rule, Rule::Expect | Rule::Outage));
+            verdict = Verdict::of(has_failure, !run.inconclusive_reasons.is_empty());
         }
-        let run = &run;
 
         let clients = run.clients.iter().map(|client| self.accounting(client, run)).collect();
         Observation {
-            verdict: run.verdict,
+            verdict,
             failures,
             inconclusive_reasons: run
                 .inconclusive_reasons

@@ -16,6 +16,7 @@ use report::inspect::{
 };
 use report::run::Run;
 use report::run_data;
+use runner::Case;
 use runner::RunObserver;
 use runner::deploy::{Deployment, Node, NodeView};
 use scenario::cluster_section;
@@ -75,7 +76,8 @@ impl<'c> ClusterProbe<'c> {
             broker.container = None;
         }
 
-        let (run, deployment) = runner::run_for_final_state(&plan, &simulated, &mut observer);
+        let case = Case::of_plan(plan, &simulated).ignoring_cluster_files();
+        let (run, deployment) = case.run_for_final_state(&mut observer);
         Self { cluster, deployment, run, sessions, elections }
     }
 

@@ -5,6 +5,7 @@ use report::recording::ClientStatus;
 use report::run::Run;
 use report::run_data;
 use report::time::Micros;
+use runner::Case;
 use runner::RunObserver;
 use runner::interactive::InteractiveRun;
 use scenario::condition::Condition;
@@ -36,8 +37,7 @@ impl<'a> Examiner<'a> {
         let Playground { scenario, cluster, .. } = self.playground;
         self.running.take_if(|run| run.now() > at);
         let run = self.running.get_or_insert_with(|| {
-            let plan = plan::make_plan(scenario, cluster, self.seed);
-            InteractiveRun::new(plan, cluster, RunObserver::default())
+            Case::new(scenario, cluster, self.seed).start(RunObserver::default())
         });
         if run.now() < at {
             run.run_until(at, &mut |_| false);

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use cluster::Cluster;
 use machine::{Duration, SortedSet};
 use report::run::Run;
-use runner::{RunObserver, add_cluster_errors};
+use runner::{Case, RunObserver};
 use scenario::action::ActionKind;
 use scenario::build::{self, Builder, ClientOperation, END, START, Step, client, consume, produce};
 use scenario::expect::Expectations;
@@ -17,7 +17,7 @@ use scenario::kafka_variant::KafkaVariant;
 use scenario::selector::Selector;
 use scenario::step::StepTime;
 use scenario::time::{Anchor, TimePoint};
-use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant, plan, record};
+use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant, record};
 use serde::{Deserialize, Serialize};
 
 use crate::error::PlaygroundError;
@@ -155,7 +155,7 @@ impl Playground {
         seed: u64,
         observer: &mut RunObserver<'_>,
     ) -> Result<(Run, String), PlaygroundError> {
-        self.run_plan(fork, seed, |plan| runner::run(plan, &self.cluster, observer))
+        self.run_case(fork, seed, |case| case.run_with(observer))
     }
 
     /// Like [`Self::run`], but also records everything that an HTML report shows.
@@ -168,20 +168,17 @@ impl Playground {
         seed: u64,
         observer: RunObserver<'_>,
     ) -> Result<(Run, String), PlaygroundError> {
-        self.run_plan(fork, seed, |plan| {
-            runner::run(plan, &self.cluster, &mut observer.with_report(plan))
-        })
+        self.run_case(fork, seed, |case| case.run_with(&mut observer.with_report(case.plan())))
     }
 
-    fn run_plan(
+    fn run_case(
         &self,
         fork: &Fork,
         seed: u64,
-        run: impl FnOnce(&plan::Plan) -> Run,
+        run: impl FnOnce(&Case<'_>) -> Run,
     ) -> Result<(Run, String), PlaygroundError> {
         let scenario = self.scenario_with(fork)?;
-        let mut run = run(&plan::make_plan(&scenario, &self.cluster, seed));
-        add_cluster_errors(&mut run, &self.cluster);
+        let run = run(&Case::new(&scenario, &self.cluster, seed));
         let file =
             record::saved_text(&record::record(&scenario, &self.cluster, &run, &self.imported));
         Ok((run, file))

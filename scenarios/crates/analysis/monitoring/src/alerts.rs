@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use cluster::{Cluster, StartTime};
 use machine::{Duration, Instant, Metric, MetricSource};
 use report::metrics::Metrics;
+use runner::Case;
 
 use report::run::{InferredOutage, Outage, Run};
 use report::style::first_names;
 use report::time::duration;
 use runner::ScrapeOptions;
 use scenario::build::{self, Builder};
-use scenario::plan::make_plan;
 use scenario::selector::Selector;
 use scenario::{Scenario, ScenarioError};
 
@@ -174,13 +174,12 @@ impl<'a> AlertTester<'a> {
         let delay = self.usable_rules().map(|index| self.delay_of(index)).max().unwrap_or_default();
         let interval = self.scrape_interval;
         let options = ScrapeOptions { interval, skips_startup: true, has_partitions: true };
-        let plan = make_plan(scenario, cluster, seed);
         let kept = self.usable_rules().map(|index| self.rules[index].keep_firing_time).max();
         let extension = delay
             + kept.unwrap_or_default().min(DELAY_MAX)
             + interval.saturating_mul(EXTRA_SCRAPES);
         let (mut metrics, outages) =
-            runner::scrape_beyond_end(&plan, cluster, options, extension, on_progress);
+            Case::new(scenario, cluster, seed).scrape_beyond_end(options, extension, on_progress);
         if metrics.scrapes == 0 {
             return Err(AlertError::ClusterNeverStarts);
         }

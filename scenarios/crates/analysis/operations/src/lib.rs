@@ -39,6 +39,7 @@ use cluster::{Cluster, Fact, Version};
 use explore::parallel::in_parallel;
 use explore::runbook::{FINALIZE, Operation, Safeguard};
 use machine::Duration;
+use runner::Case;
 use runner::RunObserver;
 use scenario::cluster_section::ControllerLayout;
 use scenario::kafka_variant::KafkaVariant;
@@ -260,11 +261,11 @@ pub fn pages<'r>(
     in_parallel(&Vec::from_iter(report.runs()), options.on_progress, |outcome| {
         let file = options.directory.join(format!("{}.toml", outcome.name));
         let cluster = target.resolve(&outcome.scenario).expect("the scenario was run before");
-        let plan = scenario::plan::make_plan(&outcome.scenario, &cluster, outcome.seed);
+        let case = Case::new(&outcome.scenario, &cluster, outcome.seed);
         let reproduce_command =
             format!("rehearsal run {}", cluster::shell::quote(&file.to_string_lossy()));
         let observer = RunObserver { reproduce_command, ..RunObserver::default() };
-        let run = runner::run(&plan, &cluster, &mut observer.with_report(&plan));
+        let run = case.run_with(&mut observer.with_report(case.plan()));
         (*outcome, render::html::page(&run).expect("the run was recorded"))
     })
 }

@@ -9,13 +9,13 @@ use report::run::{Run, StepEffect, Verdict};
 use report::style::format_length;
 use report::style::pluralize;
 use report::time::Micros;
+use runner::Case;
 use runner::RunObserver;
 use scenario::action::ActionKind;
 use scenario::build::{self, Builder, ClientOperation, END, START, time_of};
 use scenario::cluster_query::MigrationPhase;
 use scenario::condition::{ClientMetric, Condition, NumericExpr};
 use scenario::expect::{ALL_KNOWN, LossCause};
-use scenario::plan::make_plan;
 use scenario::selector::{NodeState, Selector};
 use scenario::{Scenario, ScenarioError, TargetCluster};
 use what_if::ScaleModel;
@@ -346,8 +346,8 @@ impl<'a> Trials<'a> {
         if outcome.is_safe() {
             let cluster =
                 self.target.resolve(&outcome.scenario).expect("the scenario has already run");
-            let plan = make_plan(&outcome.scenario, &cluster, outcome.seed);
-            let run = runner::run(&plan, &cluster, &mut RunObserver::default());
+            let run =
+                Case::new(&outcome.scenario, &cluster, outcome.seed).ignoring_cluster_files().run();
             if run.verdict != Verdict::Pass {
                 let length = longest_outage(&run);
                 let violations = run.violations.iter().map(|violation| match length {
@@ -370,9 +370,9 @@ impl<'a> Trials<'a> {
         let (scenario, description) = self.scenario(trial)?;
         let cluster =
             self.target.resolve(&scenario).expect("the request was checked against the cluster");
-        let plan = make_plan(&scenario, &cluster, trial.seed);
-        let (run, deployment) =
-            runner::run_with_deployment(&plan, &cluster, &mut RunObserver::default());
+        // The preflight checks report the errors and unknown values in the cluster's files.
+        let case = Case::new(&scenario, &cluster, trial.seed).ignoring_cluster_files();
+        let (run, deployment) = case.run_with_deployment(&mut RunObserver::default());
 
         let kafka = &deployment.history.kafka;
         let (impact, partition) = worst_impact(&run.impact);

@@ -49,7 +49,7 @@ use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{Duration, Instant, SortedMap};
 use render::{diagnosis_rows, impact_rows};
 use report::run::{Run, Verdict};
-use runner::{RunObserver, add_cluster_errors};
+use runner::{Case, RunObserver};
 use scenario::selector::Selector;
 use scenario::{Scenario, ScenarioError, ScenarioNames, plan};
 
@@ -109,14 +109,13 @@ pub fn answer(
     answer.parsed = scenario.clone();
 
     let partitions: i32 = experiment.topics.iter().map(|tested| tested.topic.partitions).sum();
-    let plan = plan::make_plan(&scenario, &cluster, first);
+    let case = Case::new(&scenario, &cluster, first);
     let mut run = if partitions > tolerance::FULL_PARTITIONS_MAX {
         // A scenario this large would take too long to rerun for each mitigation.
-        runner::run(&plan, &cluster, &mut RunObserver::default())
+        case.run()
     } else {
-        diagnosis::run(&plan, &cluster, &mut RunObserver::default())
+        diagnosis::run(&case, &mut RunObserver::default())
     };
-    add_cluster_errors(&mut run, &cluster);
 
     // `run` covers only the first seed.
     let has_failed = runs.iter().any(|run| !run.violations.is_empty());
@@ -328,7 +327,9 @@ impl QuestionRunner<'_> {
         };
 
         let mut observer = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };
-        let (run, deployment) = runner::run_for_final_state(&plan, &cluster, &mut observer);
+        let (run, deployment) = Case::of_plan(plan, &cluster)
+            .ignoring_cluster_files()
+            .run_for_final_state(&mut observer);
         Ok(Measurement { commits, ..Measurement::new(experiment, &run, &deployment) })
     }
 }
@@ -342,9 +343,9 @@ pub fn run_answer(
 ) -> Run {
     let cluster = answer.parsed.build_cluster(source.imported.clone());
     let cluster = cluster.expect("a cluster without files is defined inline in the scenario");
-    let plan = plan::make_plan(&answer.parsed, &cluster, seed);
+    let case = Case::new(&answer.parsed, &cluster, seed);
     let observer = RunObserver { reproduce_command, ..RunObserver::default() };
-    diagnosis::run(&plan, &cluster, &mut observer.with_report(&plan))
+    diagnosis::run(&case, &mut observer.with_report(case.plan()))
 }
 
 /// The default scenario name for a question, such as `lose-zk-2-zk-3`.

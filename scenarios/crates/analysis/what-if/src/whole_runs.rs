@@ -10,11 +10,12 @@ use std::path::Path;
 
 use cluster::Cluster;
 use machine::Duration;
+use runner::Case;
 
 use report::run::{InferredOutage, Run, Work};
 use report::time::{Micros, duration};
 use runner::RunObserver;
-use scenario::{Scenario, plan};
+use scenario::Scenario;
 
 use crate::QuestionRunner;
 use crate::answer::Answer;
@@ -265,8 +266,7 @@ fn run_worst_seed(
     let (scenario, cluster) =
         runner.scenario(question, &experiment, &Expected::every_loss(&experiment))?;
     let run_seed = |seed| {
-        let plan = plan::make_plan(&scenario, &cluster, seed);
-        runner::run_for_final_state(&plan, &cluster, &mut RunObserver::default()).0
+        Case::new(&scenario, &cluster, seed).run_for_final_state(&mut RunObserver::default()).0
     };
 
     let (first, last) = question.seeds.clone().into_inner();

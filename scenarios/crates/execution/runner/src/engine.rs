@@ -4,15 +4,12 @@ use std::sync::Arc;
 
 use cluster::Cluster;
 use report::apache_build::ApacheBuild;
-use report::run::Run;
 use scenario::ScenarioError;
 use scenario::plan::Plan;
 use world::guests::GuestPrograms;
 
+use crate::deploy::Processes;
 use crate::deploy::external::ExternalEngine;
-use crate::deploy::{Deployment, Processes};
-use crate::recording::recorder::RunObserver;
-use crate::runner::{FinalReadBack, run_to_end};
 
 /// The stack size of a simulation thread, which is enough for the deepest calls in an unoptimised
 /// build.
@@ -62,31 +59,9 @@ impl Engine {
         }
     }
 
-    /// Whether only the model runs, so that [`crate::run`] gives the same result.
+    /// Whether only the model runs.
     pub fn is_model(&self) -> bool {
         matches!(self, Self::Model)
-    }
-
-    /// Like [`crate::run`], on this engine.
-    pub fn run(&self, plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'_>) -> Run {
-        self.run_with_deployment(plan, cluster, observer).0
-    }
-
-    /// Like [`Self::run`] without an observer. It can be called repeatedly on any thread.
-    pub fn rerun(&self, plan: &Plan, cluster: &Cluster) -> Run {
-        let run = || self.run(plan, cluster, &mut RunObserver::default());
-        if matches!(self, Self::WithGuests(_)) { on_new_thread(run) } else { run() }
-    }
-
-    /// Like [`crate::run_with_deployment`], on this engine.
-    pub fn run_with_deployment(
-        &self,
-        plan: &Plan,
-        cluster: &Cluster,
-        observer: &mut RunObserver<'_>,
-    ) -> (Run, Deployment) {
-        run_to_end(plan, cluster, observer, self.processes(plan, cluster))
-            .finish(FinalReadBack::Run)
     }
 
     pub(crate) fn processes(&self, plan: &Plan, cluster: &Cluster) -> Processes {

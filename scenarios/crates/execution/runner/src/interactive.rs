@@ -3,15 +3,13 @@
 
 use std::sync::Arc;
 
-use cluster::Cluster;
 use machine::Instant;
+use report::not_simulated::NotSimulated;
 use report::run::Run;
-use scenario::plan::{Plan, PlannedStep};
+use scenario::plan::PlannedStep;
 
-use crate::engine::Engine;
-
+use crate::case::CaseInputs;
 use crate::observation::cluster_view::ClusterView;
-use crate::recording::recorder::RunObserver;
 use crate::runner::{FinalReadBack, Runner};
 use crate::steps::schedule::ScheduledAction;
 
@@ -20,26 +18,13 @@ pub type StopCondition<'a> = &'a mut dyn FnMut(&ClusterView<'_>) -> bool;
 
 pub struct InteractiveRun {
     runner: Runner<'static>,
+    inputs: CaseInputs,
 }
 
 impl InteractiveRun {
-    /// Starts all servers and brokers at time 0.
-    pub fn new(plan: Plan, cluster: &Cluster, observer: RunObserver<'static>) -> Self {
-        Self::on_engine(&Engine::Model, plan, cluster, observer)
-    }
-
-    /// Like [`Self::new`], on any engine.
-    pub fn on_engine(
-        engine: &Engine,
-        plan: Plan,
-        cluster: &Cluster,
-        observer: RunObserver<'static>,
-    ) -> Self {
-        let processes = engine.processes(&plan, cluster);
-        let mut runner = Runner::new(Arc::new(plan), cluster, observer, processes);
-
+    pub(crate) fn new(mut runner: Runner<'static>, inputs: CaseInputs) -> Self {
         runner.boot_servers();
-        Self { runner }
+        Self { runner, inputs }
     }
 
     pub fn view(&self) -> ClusterView<'_> {
@@ -81,14 +66,16 @@ impl InteractiveRun {
         !self.runner.log.violations.is_empty()
     }
 
-    /// Executes a step now. Returns the nodes to which it was applied.
-    pub fn run_step(&mut self, step: PlannedStep) -> Vec<String> {
+    /// Executes a step now. Returns the nodes to which it was applied. `not_simulated` is that of
+    /// the scenario with this step.
+    pub fn run_step(&mut self, step: PlannedStep, not_simulated: Vec<NotSimulated>) -> Vec<String> {
         let runner = &mut self.runner;
         let id = step.id.clone();
         let plan = Arc::make_mut(&mut runner.plan);
         let index = plan.steps.len();
         runner.deployment.add_step_admin(index, &step);
         plan.steps.push(step);
+        plan.not_simulated = not_simulated;
         runner.run_scheduled(ScheduledAction::RunStep(index));
         runner.steps.firings[&id].last().map(|firing| firing.targets.clone()).unwrap_or_default()
     }
@@ -102,6 +89,6 @@ impl InteractiveRun {
 
     /// Evaluates the run as far as it has got.
     pub fn abort(self) -> Run {
-        self.runner.finish(FinalReadBack::Run).0
+        self.runner.finish(FinalReadBack::Run, self.inputs).0
     }
 }

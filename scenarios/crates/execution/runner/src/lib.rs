@@ -1,9 +1,10 @@
-//! Executes a plan: [`deploy`] builds the simulated world, and [`run`] advances it, injects faults
-//! and evaluates invariants and expectations.
+//! Executes a plan: [`deploy`] builds the simulated world, and a [`Case`] advances it, injects
+//! faults and evaluates invariants and expectations.
 
 #[cfg(not(feature = "application"))]
 #[path = "no_application.rs"]
 mod application;
+mod case;
 pub mod deploy;
 mod engine;
 mod evaluation;
@@ -17,9 +18,9 @@ mod steps;
 #[cfg(feature = "application")]
 use ::application;
 
+pub use case::Case;
 pub use deploy::external;
 pub use engine::{Engine, STACK_SIZE, on_new_thread};
-pub use evaluation::cluster_errors::add_cluster_errors;
 pub use evaluation::memory;
 pub use observation::cluster_view;
 pub use observation::cluster_view::SimWorldQuery;
@@ -30,5 +31,4 @@ pub use recording::cluster_description;
 pub use recording::recorder::{EventListener, LogListener, RunObserver};
 pub use recording::requests::RequestFilter;
 pub use recording::traffic::TrafficWindow;
-pub use runner::{add_traffic, run, run_for_final_state, run_with_deployment, scrape_beyond_end};
 pub use steps::application_run::ApplicationOptions;

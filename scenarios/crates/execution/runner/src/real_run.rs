@@ -5,34 +5,30 @@
 //! their events. Steps, selectors, expectations and outages therefore have the same meaning as in a
 //! simulation.
 
-use std::sync::Arc;
-
-use cluster::Cluster;
 use history::NodeEvent;
 use invariants::StaleResponse;
 use kafka_client::event::KafkaClientEvent;
 use machine::Instant;
-use report::run::Run;
-use scenario::plan::Plan;
+use report::run::{InconclusiveKind, Run};
+use report::verdict::Finding;
 use world::{Fault, NodeId};
 
-use crate::deploy::{Deployment, Processes};
+use crate::case::CaseInputs;
+use crate::deploy::Deployment;
 use crate::observation::cluster_view::SimWorldQuery;
-use crate::recording::recorder::RunObserver;
 use crate::runner::{FinalReadBack, Runner, StepOutcome};
 
 pub struct RealRun<'w> {
     runner: Runner<'w>,
+    inputs: CaseInputs,
     is_over: bool,
 }
 
 impl<'w> RealRun<'w> {
-    /// Creates a run. The real servers must have started by time 0.
-    pub fn new(plan: &Plan, cluster: &Cluster, observer: RunObserver<'w>) -> Self {
-        let mut runner = Runner::new(Arc::new(plan.clone()), cluster, observer, Processes::Real);
+    pub(crate) fn new(mut runner: Runner<'w>, inputs: CaseInputs) -> Self {
         runner.deployment.history.kafka.begin_real_run();
         runner.boot_servers();
-        Self { runner, is_over: false }
+        Self { runner, inputs, is_over: false }
     }
 
     pub fn deployment(&self) -> &Deployment {
@@ -118,8 +114,11 @@ impl<'w> RealRun<'w> {
         self.runner.deployment.add_final_read_back()
     }
 
-    /// Evaluates the run. The read-back must already have been reported.
-    pub fn finish(self) -> (Run, Deployment) {
-        self.runner.finish(FinalReadBack::Skip)
+    /// Evaluates the run. The read-back must already have been reported. `deviations` says where
+    /// the real processes did not follow the plan.
+    pub fn finish(mut self, deviations: impl IntoIterator<Item = String>) -> Run {
+        let reasons = deviations.into_iter().map(|text| InconclusiveKind::RealCluster.with(text));
+        self.inputs.findings.extend(reasons.map(Finding::Inconclusive));
+        self.runner.finish(FinalReadBack::Skip, self.inputs).0
     }
 }

@@ -23,8 +23,9 @@ use machine::{Duration, Event, Instant, Level};
 use report::metrics::Metrics;
 use report::run::{InconclusiveKind, Outage, Run};
 use report::run_data;
-use report::time::Micros;
+use report::time::{Micros, duration};
 use report::timeline::{TimelineEntry, TimelineKind};
+use report::verdict::{Conclusion, Finding};
 use scenario::action::{Action, ActionKind};
 use scenario::known_issue::KnownIssue;
 use scenario::plan::{Plan, PlannedStep};
@@ -33,6 +34,7 @@ use world::{Fault, NodeId, Output};
 use zookeeper::event::QuorumPeerEvent;
 
 use self::guests::GuestFaults;
+use crate::case::CaseInputs;
 use crate::deploy::external::ExternalRun;
 use crate::deploy::setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
 use crate::deploy::{self, Deployment, Node, Processes};
@@ -48,7 +50,6 @@ use crate::observation::service_log::ServiceLog;
 use crate::recording::recorder::{Recorder, RunObserver};
 use crate::recording::summary;
 use crate::recording::timeline_entries;
-use crate::recording::traffic::TrafficWindow;
 use crate::steps::application_run::{
     self, ApplicationOptions, ApplicationRun, BaselineRun, TimelineProgress,
 };
@@ -57,69 +58,8 @@ use crate::steps::roller::{RollEffect, Rollers};
 use crate::steps::schedule::{Schedule, ScheduledAction};
 use crate::steps::step_executor::{self, PreparedStep, StepExecutor};
 
-/// Runs a plan on a cluster until it ends or there are too many violations. Consumes the callbacks
-/// and writers in `observer`.
-pub fn run(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'_>) -> Run {
-    run_with_deployment(plan, cluster, observer).0
-}
-
-/// Like [`run`], but also returns the deployment and its history. The simulation has advanced past
-/// the end of the scenario for the final read-back.
-pub fn run_with_deployment(
-    plan: &Plan,
-    cluster: &Cluster,
-    observer: &mut RunObserver<'_>,
-) -> (Run, Deployment) {
-    run_to_end(plan, cluster, observer, Processes::Simulated).finish(FinalReadBack::Run)
-}
-
-/// Like [`run`] without the final read-back, so that all nodes and their disks are returned as they
-/// are at the end of the scenario.
-pub fn run_for_final_state(
-    plan: &Plan,
-    cluster: &Cluster,
-    observer: &mut RunObserver<'_>,
-) -> (Run, Deployment) {
-    run_to_end(plan, cluster, observer, Processes::Simulated).finish(FinalReadBack::Skip)
-}
-
-/// Replays a recorded run to add the network traffic from shortly before its first outage or
-/// violation. Large clusters are skipped, because the diagram would be too crowded.
-pub fn add_traffic(run: &mut Run, plan: &Plan, cluster: &Cluster) {
-    const DIAGRAM_NODES_MAX: usize = 30;
-    const DIAGRAM_PARTITIONS_MAX: usize = 300;
-    const DIAGRAM_MESSAGES_MAX: usize = 3_000;
-
-    let Some(recording) = run_data::recording(run) else { return };
-    let failure_times = run
-        .impact
-        .outages
-        .iter()
-        .map(|outage| outage.from)
-        .chain(run.violations.iter().map(|violation| violation.at));
-    let Some(first) = failure_times.min() else { return };
-
-    let node_count = recording.servers.len() + recording.brokers.len() + recording.clients.len();
-    if node_count > DIAGRAM_NODES_MAX
-        || recording.partitions.len() > DIAGRAM_PARTITIONS_MAX
-        || !run.is_reproducible()
-        || run.has_exceeded_memory()
-        || run.apache.is_some()
-    {
-        return;
-    }
-
-    let spacing = Duration::from_secs(1);
-    let from = Instant::from_micros(first.micros().saturating_sub(spacing.as_micros()));
-    let traffic = Some(TrafficWindow { from, messages_max: DIAGRAM_MESSAGES_MAX, spacing });
-    let mut observer = RunObserver { builds_recording: true, traffic, ..RunObserver::default() };
-    let mut replayed = self::run(plan, cluster, &mut observer);
-    *run_data::recording_mut(run) = run_data::recording_mut(&mut replayed).take();
-}
-
-/// Scrapes a run, and lets the cluster and its clients continue for `extension` after its end.
-/// Alerts with a long `for` need this to fire. Also returns the outages, including the extension.
-pub fn scrape_beyond_end(
+/// See [`crate::Case::scrape_beyond_end`].
+pub(crate) fn scrape_beyond_end(
     plan: &Plan,
     cluster: &Cluster,
     options: ScrapeOptions,
@@ -984,7 +924,11 @@ impl<'w> Runner<'w> {
         is_over && !is_aborted
     }
 
-    pub(crate) fn finish(mut self, read_back: FinalReadBack) -> (Run, Deployment) {
+    pub(crate) fn finish(
+        mut self,
+        read_back: FinalReadBack,
+        inputs: CaseInputs,
+    ) -> (Run, Deployment) {
         let end = self.now();
         self.deployment.history.now = end;
         for node in self.deployment.world.nodes() {
@@ -1067,19 +1011,50 @@ impl<'w> Runner<'w> {
         );
         self.recorder.log_entries(&mut self.log);
 
-        let mut run = Run::new(self.plan.scenario.clone(), self.plan.seed);
+        let not_simulated = self.plan.not_simulated.clone();
+        let mut warnings = self.warnings;
+        warnings.extend(summary::foreign_cluster(&self.deployment));
+        warnings.extend(summary::offline_log_dirs(&self.deployment));
+        inconclusive.extend(verdict::unobserved_exit(&impact, &self.deployment));
+        inconclusive.extend(verdict::undecidable_limits(&self.evaluator.invariants));
+        let external = self.deployment.processes.external.clone();
+        if external.is_none() {
+            inconclusive.extend(verdict::missing_feature(&not_simulated));
+            inconclusive.extend(verdict::changed_voter_address(&self.deployment));
+        }
+        if let Some(text) = verdict::truncation_at_gap(&self.deployment) {
+            // From here on the run is not Kafka's, so it supports none of the user's claims. A run
+            // that has none and tolerates all of Kafka's known bugs also tolerates this one.
+            let has_claims = !expectations.is_empty()
+                || self.plan.forbids_unlisted_outages()
+                || self.plan.has_custom_clients()
+                || self.plan.application.is_some();
+            if self.plan.expectations.known == KnownIssue::ALL && !has_claims {
+                warnings.push(text);
+            } else {
+                inconclusive.push(InconclusiveKind::NotSimulated.with(text));
+            }
+        }
+
+        // An invariant has not held just because the engine casts doubt on its violation.
+        let mut violated = self.log.allowed_violations;
+        let violations = self.log.violations.iter().chain(&self.log.accepted);
+        violated.extend(violations.map(|violation| violation.invariant));
+
+        let mut findings = inputs.findings;
+        findings.extend(self.log.violations.into_iter().map(Finding::Violation));
+        findings.extend(self.log.accepted.into_iter().map(Finding::Accepted));
+        findings.extend(expectations.into_iter().map(Finding::Expectation));
+        findings.extend(inconclusive.into_iter().map(Finding::Inconclusive));
+        findings.extend(external.iter().flat_map(|engine| engine.findings()));
+        let conclusion = Conclusion::of(findings, is_complete, duration(end.as_micros()));
+
+        let mut run = Run::new(self.plan.scenario.clone(), self.plan.seed, conclusion);
         run.description.clone_from(&self.plan.description);
-        run.is_complete = is_complete;
         run.fingerprint = fingerprint;
         run.kafka_version = self.deployment.kafka_variant.map(|variant| variant.to_string());
-        run.violations = self.log.violations;
-        run.accepted = self.log.accepted;
-        run.inconclusive_reasons = inconclusive;
-        run.not_simulated = self.plan.not_simulated.clone();
-        run.warnings = self.warnings;
-        run.warnings.extend(summary::foreign_cluster(&self.deployment));
-        run.warnings.extend(summary::offline_log_dirs(&self.deployment));
-        run.inconclusive_reasons.extend(verdict::unobserved_exit(&impact, &self.deployment));
+        run.not_simulated = not_simulated;
+        run.warnings = warnings;
         run.impact = impact;
         run.clients = clients;
         run.readers = readers;
@@ -1093,35 +1068,10 @@ impl<'w> Runner<'w> {
         run.exemptions.extend(exemptions);
         run.exempt_periods = summary::exempt_periods(&self.evaluator.invariants, &self.deployment);
         run.exempt_periods.extend(unread);
-        run.invariants =
-            summary::invariants(&self.evaluator.invariants, &run, &self.log.allowed_violations);
-        run.inconclusive_reasons.extend(summary::undecidable_limits(&self.evaluator.invariants));
-        if self.deployment.processes.external.is_none()
-            && let Some(limit) = run.not_simulated.iter().find(|limit| limit.needs_apache_engine())
-        {
-            let reason = format!("the scenario has {limit}");
-            run.inconclusive_reasons.push(InconclusiveKind::NotSimulated.with(reason));
-        }
-        if let Some(reason) = summary::changed_voter_address(&self.deployment) {
-            run.inconclusive_reasons.push(reason);
-        }
-
-        if let Some(text) = summary::truncation_at_gap(&self.deployment) {
-            // From here on the run is not Kafka's, so it supports none of the user's claims. A run
-            // that has none and tolerates all of Kafka's known bugs also tolerates this one.
-            let has_claims = !expectations.is_empty()
-                || self.plan.forbids_unlisted_outages()
-                || self.plan.has_custom_clients()
-                || self.plan.application.is_some();
-            if self.plan.expectations.known == KnownIssue::ALL && !has_claims {
-                run.warnings.push(text);
-            } else {
-                run.inconclusive_reasons.push(InconclusiveKind::NotSimulated.with(text));
-            }
-        }
+        run.invariants = summary::invariants(&self.evaluator.invariants, &run, &violated);
 
         run.steps = self.log.steps;
-        run.expectations = expectations;
+        run.sometimes.clone_from(&self.plan.expectations.sometimes);
         run.coverage_points = self
             .log
             .coverage_points
@@ -1142,10 +1092,9 @@ impl<'w> Runner<'w> {
         *run_data::metrics_mut(&mut run) = metrics.map(Box::new);
         *run_data::requests_mut(&mut run) = requests.map(Box::new);
 
-        if let Some(external) = &self.deployment.processes.external {
-            external.finish(&mut run);
+        if let Some(engine) = external {
+            engine.describe(&mut run);
         }
-        run.conclude();
         (run, self.deployment)
     }
 }

@@ -11,8 +11,7 @@ use machine::{Duration, Instant};
 use render::explain::Explanation;
 use report::rule::Rule;
 use report::run::Run;
-use runner::RunObserver;
-use scenario::plan;
+use runner::Case;
 
 use crate::diagnostics::exit_of;
 use crate::engine_args::EngineArgs;
@@ -21,7 +20,7 @@ use crate::explain_views::{ViewArgs, Viewer};
 use crate::json::ObjectType;
 use crate::load::LoadedScenario;
 use crate::options::DenyArgs;
-use crate::single_run::{RunSelection, run_once};
+use crate::single_run::RunSelection;
 use crate::terminal::{self, Exit};
 use crate::{explain_code, library, signals};
 
@@ -99,28 +98,23 @@ fn is_scenario(name: &str) -> bool {
 }
 
 fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, CommandError> {
-    let (mut loaded, seed) = args.run.load_on(&args.engine, file)?;
+    let (loaded, seed) = args.run.load_on(&args.engine, file)?;
     signals::exit_on_stop_request();
     loaded.warn_of_settings_not_simulated();
 
-    let plan = plan::make_plan(&loaded.scenario, &loaded.cluster, seed);
-    let cluster = loaded.cluster.clone();
-    let viewer =
-        Viewer::new(&args.views, &plan, &cluster, loaded.engine.clone(), args.at, args.json)?;
+    let case = loaded.case(seed);
+    let viewer = Viewer::new(&args.views, &case, args.at, args.json)?;
     if !args.views.show.is_empty() {
         return viewer.print().map(|()| Exit::Pass);
     }
 
     let is_random = args.run.chaos || loaded.scenario.fingerprint.is_some();
-    if is_random
-        && loaded.engine.is_model()
-        && args.at.is_none()
-        && let Some(shrunk) = shrunk(&loaded, args.run.target.files(), seed)
-    {
-        loaded = shrunk;
+    let mut smaller = None;
+    if is_random && loaded.engine.is_model() && args.at.is_none() {
+        smaller = shrunk(&loaded, args.run.target.files(), seed);
     }
 
-    let run = run_with_diagnosis(&loaded, seed, args.at);
+    let run = run_with_diagnosis(&smaller.as_ref().unwrap_or(&loaded).case(seed), args.at);
     match Explanation::of(&run, args.at.map(Duration::as_micros)) {
         explanation if args.json => terminal::print_json(
             ObjectType::Explanation,
@@ -138,7 +132,7 @@ fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, CommandEr
 /// Shrinks a run with random faults to a minimal scenario. Returns `None` if the run violates no
 /// invariant or cannot be shrunk.
 fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], seed: u64) -> Option<LoadedScenario> {
-    let first = run_once(loaded, seed).main_violation()?.clone();
+    let first = loaded.case(seed).run().main_violation()?.clone();
     if first.is_about_outages() || first.invariant == Rule::Expect {
         return None;
     }
@@ -174,11 +168,9 @@ fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], seed: u64) -> Option<Loade
     })
 }
 
-fn run_with_diagnosis(loaded: &LoadedScenario, seed: u64, at: Option<Duration>) -> Run {
-    let LoadedScenario { scenario, cluster, engine, .. } = loaded;
-    let plan = plan::make_plan(scenario, cluster, seed);
-    let mut run = engine.run(&plan, cluster, &mut RunObserver::default());
+fn run_with_diagnosis(case: &Case<'_>, at: Option<Duration>) -> Run {
+    let mut run = case.run();
     let subject = Explanation::subject(&run, at.map(Duration::as_micros));
-    diagnosis::diagnose(&mut run, subject.as_slice(), &plan, cluster, engine);
+    diagnosis::diagnose(&mut run, subject.as_slice(), case);
     run
 }

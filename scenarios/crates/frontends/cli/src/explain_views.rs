@@ -3,7 +3,6 @@
 use std::ops::RangeInclusive;
 
 use clap::{Args, ValueEnum};
-use cluster::Cluster;
 use logging::{Level, Record};
 use machine::{Duration, Instant, Metric};
 use render::monitoring::{describe_exchange, describe_series};
@@ -13,10 +12,9 @@ use report::requests::Exchange;
 use report::run::{Run, Table};
 use report::run_data;
 use report::style::{Paint, Style};
+use runner::Case;
 use runner::cluster_description::DescriptionFilter;
-use runner::interactive::InteractiveRun;
-use runner::{Engine, RequestFilter, RunObserver, ScrapeOptions};
-use scenario::plan::Plan;
+use runner::{RequestFilter, RunObserver, ScrapeOptions};
 use serde_json::{Value, json};
 
 use crate::error::CommandError;
@@ -82,9 +80,7 @@ struct LogLine {
 /// One run and the part of it to show.
 pub struct Viewer<'a> {
     args: &'a ViewArgs,
-    plan: &'a Plan,
-    cluster: &'a Cluster,
-    engine: Engine,
+    case: &'a Case<'a>,
     at: Option<Instant>,
     filter: RequestFilter,
     is_json: bool,
@@ -103,13 +99,11 @@ fn unknown(noun: &str, name: &str, known: &[&str]) -> CommandError {
 impl<'a> Viewer<'a> {
     pub fn new(
         args: &'a ViewArgs,
-        plan: &'a Plan,
-        cluster: &'a Cluster,
-        engine: Engine,
+        case: &'a Case<'a>,
         at: Option<Duration>,
         is_json: bool,
     ) -> Result<Self, CommandError> {
-        if !engine.is_model() && args.show.contains(&View::Metrics) {
+        if !case.engine().is_model() && args.show.contains(&View::Metrics) {
             return Err(crate::engine_args::no_metrics());
         }
 
@@ -122,8 +116,10 @@ impl<'a> Viewer<'a> {
                 help: None,
             });
         }
-        if plan.application.is_none() && from.max(at.unwrap_or_default()) > plan.duration {
-            let help = format!("the run lasts {}", plan.duration);
+        if case.plan().application.is_none()
+            && from.max(at.unwrap_or_default()) > case.plan().duration
+        {
+            let help = format!("the run lasts {}", case.plan().duration);
             return Err(CommandError::usage("that time is after the end of the run", help));
         }
 
@@ -136,16 +132,7 @@ impl<'a> Viewer<'a> {
             exchanges_max: usize::MAX,
         };
         let at = at.map(|at| Instant::ZERO + at);
-        Ok(Self {
-            args,
-            plan,
-            cluster,
-            engine,
-            at,
-            filter,
-            is_json,
-            style: terminal::stdout_style(),
-        })
+        Ok(Self { args, case, at, filter, is_json, style: terminal::stdout_style() })
     }
 
     fn shows(&self, view: View) -> bool {
@@ -165,7 +152,7 @@ impl<'a> Viewer<'a> {
         let mut lines = Vec::new();
         let mut on_log = |record: &Record<'_>| lines.extend(self.select(record));
         let has_partitions = !self.args.partition.is_empty();
-        let charts = ScrapeOptions::for_charts(self.plan);
+        let charts = ScrapeOptions::for_charts(self.case.plan());
         let scrapes =
             ScrapeOptions { has_partitions: charts.has_partitions || has_partitions, ..charts };
         let mut observer = RunObserver {
@@ -174,8 +161,7 @@ impl<'a> Viewer<'a> {
             requests: self.shows(View::Requests).then(|| self.filter.clone()),
             ..RunObserver::default()
         };
-        let (mut run, deployment) =
-            self.engine.run_with_deployment(self.plan, self.cluster, &mut observer);
+        let (mut run, deployment) = self.case.run_with_deployment(&mut observer);
 
         // A misspelt filter would otherwise just print nothing.
         let nodes = Vec::from_iter(deployment.nodes.keys().map(String::as_str));
@@ -346,12 +332,7 @@ impl<'a> Viewer<'a> {
 
     /// Prints the state at a time, or at the end of the run if that is earlier.
     pub fn print_state(&self, at: Instant) {
-        let mut running = InteractiveRun::on_engine(
-            &self.engine,
-            self.plan.clone(),
-            self.cluster,
-            RunObserver::default(),
-        );
+        let mut running = self.case.clone().start(RunObserver::default());
         running.run_until(at, &mut |_| false);
         let state = running.view().describe(&DescriptionFilter {
             has_partition: &|name| {

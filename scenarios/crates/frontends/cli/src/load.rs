@@ -15,6 +15,7 @@ use report::apache_build::ApacheBuild;
 use report::not_simulated::NotSimulated;
 use report::style::Paint;
 use report::sweep_scope::SweepScope;
+use runner::Case;
 use runner::Engine;
 use scenario::expect::Expectations;
 use scenario::kafka_variant::KafkaVariant;
@@ -103,6 +104,12 @@ impl LoadedScenario {
             engine: self.engine.clone(),
             apache: self.apache.clone(),
         }
+    }
+
+    /// The run with this seed, of a scenario from [`Self::fixed_at`] or without random faults.
+    pub fn case(&self, seed: u64) -> Case<'_> {
+        assert!(self.chaos.is_none() && self.deny.is_empty(), "the scenario is fixed");
+        Case::new(&self.scenario, &self.cluster, seed).on(&self.engine)
     }
 
     /// The scenario and the cluster for a seed.

@@ -1,9 +1,6 @@
 //! Selects a single run for `explain`, `shrink` and `confirm`.
 
 use clap::Args;
-use report::run::Run;
-use runner::RunObserver;
-use scenario::plan;
 
 use crate::engine_args::EngineArgs;
 use crate::error::CommandError;
@@ -54,9 +51,4 @@ impl RunSelection {
         let seed = self.seed.or(loaded.scenario.seed).unwrap_or(1);
         Ok((loaded.fixed_at(seed), seed))
     }
-}
-
-pub fn run_once(loaded: &LoadedScenario, seed: u64) -> Run {
-    let plan = plan::make_plan(&loaded.scenario, &loaded.cluster, seed);
-    loaded.engine.run(&plan, &loaded.cluster, &mut RunObserver::default())
 }

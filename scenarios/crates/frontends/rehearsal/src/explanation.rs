@@ -75,7 +75,7 @@ fn investigate(case: &TestCase, run: &Run) -> Explanation {
             // A mitigation for an outage would read like a fix for the guest.
             subjects.retain(|subject| subject.violation(&shown).is_some());
         }
-        diagnose(&mut shown, &subjects, &shown_case.plan(), &shown_case.cluster, &case.engine);
+        diagnose(&mut shown, &subjects, &shown_case.case());
     }
 
     let mut text = report(&shown);

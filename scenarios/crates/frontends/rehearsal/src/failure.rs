@@ -4,6 +4,7 @@ use std::fmt;
 
 use report::run::{InconclusiveKind, Run, Verdict};
 use report::style::pluralize;
+use report::verdict::Finding;
 
 use crate::ScenarioError;
 use crate::explanation::{Explanation, explain, footer};
@@ -50,9 +51,9 @@ impl ScenarioFailure {
     }
 
     /// The failure of a run that passed, but cannot be replayed.
-    pub(crate) fn not_repeated(case: &TestCase, mut run: Run, divergence: &str) -> Self {
-        run.inconclusive_reasons.push(InconclusiveKind::NotDeterministic.with(divergence.into()));
-        run.conclude();
+    pub(crate) fn not_repeated(case: &TestCase, run: Run, divergence: &str) -> Self {
+        let reason = InconclusiveKind::NotDeterministic.with(divergence.into());
+        let run = run.with_finding(Finding::Inconclusive(reason));
         let title = format!("INCONCLUSIVE  {}  seed {}", run.scenario, run.seed);
         let text = format!("{title}\n{divergence}\n{}", footer(case));
         Self::new(FailureKind::Run(Box::new(run)), text)

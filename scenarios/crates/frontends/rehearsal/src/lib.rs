@@ -124,4 +124,6 @@ pub mod results {
     };
     pub use report::service::*;
     pub use report::time::Period;
+    #[doc(inline)]
+    pub use report::verdict::Conclusion;
 }

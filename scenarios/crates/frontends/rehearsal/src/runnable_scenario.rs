@@ -270,7 +270,7 @@ impl Scenario {
         }
         if !self.runs_on_model() {
             let case = self.test_case(&cluster, 1)?;
-            case.engine.prepare(&case.plan(), &cluster)?;
+            case.engine.prepare(case.case().plan(), &cluster)?;
         } else if self.scenario.apache.is_some() {
             let message = "this scenario was saved from a run on Apache's code";
             let help = "call `on_apache` (feature `apache`), or remove the [apache] table";

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use machine::Instant;
 use report::run::{Run, Verdict};
-use runner::add_cluster_errors;
 use runner::interactive::{InteractiveRun, StopCondition};
 use scenario::action::ActionKind;
 use scenario::build::{self, Builder, ConditionArg, Nodes, Step};
@@ -144,8 +143,9 @@ impl Sim {
         }
         // The command would run the file without this step.
         self.case.shell_command = None;
-        let step = self.case.plan().steps.pop().expect("the step that was added comes last");
-        let nodes = self.running()?.run_step(step);
+        let mut plan = self.case.case().plan().clone();
+        let step = plan.steps.pop().expect("the step that was added comes last");
+        let nodes = self.running()?.run_step(step, plan.not_simulated);
         self.without_violation()?;
         Ok(nodes)
     }
@@ -179,15 +179,12 @@ impl Sim {
 
     /// Takes the result of the run. Afterwards, the `Sim` can only be dropped.
     pub(crate) fn conclude(&mut self) -> Result<Run, ScenarioFailure> {
-        let mut run = match std::mem::replace(&mut self.state, SimState::Concluded) {
+        let run = match std::mem::replace(&mut self.state, SimState::Concluded) {
             SimState::Running(run) if run.has_violation() => run.abort(),
             SimState::Running(run) => run.finish(),
             SimState::Failed(failure) => return Err(failure),
             SimState::Concluded => unreachable!("a run is concluded once"),
         };
-        add_cluster_errors(&mut run, &self.case.cluster);
-        // The test may have added steps since the plan was made.
-        run.not_simulated = self.case.scenario.not_simulated(&self.case.cluster);
         if run.verdict == Verdict::Pass {
             Ok(run)
         } else {

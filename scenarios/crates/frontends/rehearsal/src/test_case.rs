@@ -10,8 +10,7 @@ use machine::Instant;
 use report::run::Run;
 use report::run_data;
 use runner::interactive::InteractiveRun;
-use runner::{Engine, RunObserver, TrafficWindow, add_cluster_errors, on_new_thread};
-use scenario::plan::{Plan, make_plan};
+use runner::{Case, Engine, RunObserver, TrafficWindow, on_new_thread};
 
 use crate::guest_code::Journal;
 use crate::seeds::SEED_VARIABLE;
@@ -49,8 +48,8 @@ pub(crate) fn warn(text: &str) {
 }
 
 impl TestCase {
-    pub fn plan(&self) -> Plan {
-        make_plan(&self.scenario, &self.cluster, self.seed)
+    pub fn case(&self) -> Case<'_> {
+        Case::new(&self.scenario, &self.cluster, self.seed).on(&self.engine)
     }
 
     pub fn has_guests(&self) -> bool {
@@ -78,17 +77,18 @@ impl TestCase {
     }
 
     pub fn start(&self) -> InteractiveRun {
-        InteractiveRun::on_engine(&self.engine, self.plan(), &self.cluster, self.observer())
+        self.case().start(self.observer())
     }
 
     /// Runs the case on this thread, which must come from [`on_new_thread`].
     pub fn run(&self) -> Run {
-        self.run_with(self.observer())
+        self.case().run_with(&mut self.observer())
     }
 
     /// Runs the case, and records what the HTML report shows.
     pub fn run_for_report(&self) -> Run {
-        on_new_thread(|| self.run_with(self.observer().with_report(&self.plan())))
+        let case = self.case();
+        on_new_thread(|| case.run_with(&mut self.observer().with_report(case.plan())))
     }
 
     /// Replays a run that a guest's failure has ended, and adds every message that leads up to the
@@ -99,7 +99,11 @@ impl TestCase {
             let complete = TrafficWindow::complete(Instant::from_micros(from));
             let traffic = Some(TrafficWindow { messages_max: REPORTED_MESSAGES_MAX, ..complete });
             let mut replayed = on_new_thread(|| {
-                self.run_with(RunObserver { builds_recording: true, traffic, ..self.observer() })
+                self.case().run_with(&mut RunObserver {
+                    builds_recording: true,
+                    traffic,
+                    ..self.observer()
+                })
             });
             let Some(recording) = run_data::recording_mut(&mut replayed).take() else { return };
             let until = recording.traffic.as_ref().expect("the traffic was requested").until;
@@ -110,12 +114,6 @@ impl TestCase {
             // The window was full before the failure, so try one of half its length at the end.
             from = recording.end - until.saturating_sub(from) / 2;
         }
-    }
-
-    fn run_with(&self, mut observer: RunObserver<'_>) -> Run {
-        let mut run = self.engine.run(&self.plan(), &self.cluster, &mut observer);
-        add_cluster_errors(&mut run, &self.cluster);
-        run
     }
 }
 

@@ -31,7 +31,8 @@ use kafka_client::cluster_contents::ClusterContents;
 use kafka_client::event::{AdminCommandResult, KafkaClientEvent, RequestFailure};
 use kafka_client::{AdminConfig, ClientConfig, ClientKind, Command};
 use kafka_wire::id::TopicPartition;
-use report::run::{InconclusiveKind, Run};
+use report::run::Run;
+use runner::Case;
 use runner::RunObserver;
 use runner::real_run::RealRun;
 use scenario::action::ActionKind;
@@ -105,7 +106,7 @@ pub fn execute(
     let mut executor = Executor {
         plan,
         cluster,
-        run: RealRun::new(plan, cluster, callbacks),
+        run: Case::of_plan(plan.clone(), cluster).start_real(callbacks),
         files: ServerFiles::new(cluster, &real),
         zk_modes: ZkModes::start(zookeepers),
         real,
@@ -594,12 +595,7 @@ impl Executor<'_> {
     }
 
     fn finish(self) -> Run {
-        let (mut run, _) = self.run.finish();
-        let inconclusive_reasons = self.inconclusive_reasons.into_iter().chain(self.files.problems);
-        run.inconclusive_reasons
-            .extend(inconclusive_reasons.map(|text| InconclusiveKind::RealCluster.with(text)));
-        run.conclude();
-        run
+        self.run.finish(self.inconclusive_reasons.into_iter().chain(self.files.problems))
     }
 }
 

@@ -18,32 +18,25 @@ mod settings;
 mod shapes;
 mod signs;
 
-use cluster::Cluster;
 use report::diagnosis::{Diagnosis, Subject};
 use report::run::{Run, Violation};
 use report::run_data;
-
-use runner::{Engine, RunObserver};
-use scenario::plan::Plan;
+use runner::{Case, RunObserver};
 
 use reruns::Reruns;
 
-/// Runs a plan like [`runner::run`], and diagnoses its leading subjects.
-pub fn run(plan: &Plan, cluster: &Cluster, observer: &mut RunObserver<'_>) -> Run {
-    let mut run = runner::run(plan, cluster, observer);
+/// Runs a case, and diagnoses its leading subjects.
+pub fn run(case: &Case<'_>, observer: &mut RunObserver<'_>) -> Run {
+    let mut run = case.run_with(observer);
     let subjects = run.leading_subjects();
-    diagnose(&mut run, &subjects, plan, cluster, &Engine::Model);
+    diagnose(&mut run, &subjects, case);
     run
 }
 
 /// Like [`run`], but tries no changes, which takes most of the time.
-pub fn run_without_experiments(
-    plan: &Plan,
-    cluster: &Cluster,
-    observer: &mut RunObserver<'_>,
-) -> Run {
-    let mut run = runner::run(plan, cluster, observer);
-    let mut reruns = Reruns::new(&run, plan, cluster, &Engine::Model);
+pub fn run_without_experiments(case: &Case<'_>, observer: &mut RunObserver<'_>) -> Run {
+    let mut run = case.run_with(observer);
+    let mut reruns = Reruns::new(&run, case);
     run.diagnoses =
         run.leading_subjects().into_iter().map(|subject| explain(subject, &mut reruns)).collect();
     run
@@ -62,22 +55,17 @@ fn explain(subject: Subject, reruns: &mut Reruns<'_>) -> Diagnosis {
 /// Fills in [`Run::diagnoses`] for `subjects`, of which the first is searched most thoroughly. This
 /// takes about one re-run per step and per change, and three more for each change that helps. The
 /// re-runs use all cores, and together simulate at most a few million events.
-pub fn diagnose(
-    run: &mut Run,
-    subjects: &[Subject],
-    plan: &Plan,
-    cluster: &Cluster,
-    engine: &Engine,
-) {
+pub fn diagnose(run: &mut Run, subjects: &[Subject], case: &Case<'_>) {
     if run.has_exceeded_memory() {
         return;
     }
 
-    let mut reruns = Reruns::new(run, plan, cluster, engine);
+    let mut reruns = Reruns::new(run, case);
     let mut diagnoses = Vec::new();
     let mut mitigated_runs = Vec::new();
-    let is_for_report =
-        engine.is_model() && run_data::recording(run).is_some() && run_data::metrics(run).is_some();
+    let is_for_report = case.engine().is_model()
+        && run_data::recording(run).is_some()
+        && run_data::metrics(run).is_some();
 
     for &subject in subjects {
         // No re-run evaluates the cluster's files.
@@ -97,7 +85,7 @@ pub fn diagnose(
             diagnosis.experiments.push(experiment);
             // The count has grown if this experiment is a mitigation. The report shows its run.
             if is_for_report && is_main && diagnosis.mitigations().count() > mitigated_runs.len() {
-                mitigated_runs.push(candidate.record(plan, cluster));
+                mitigated_runs.push(candidate.record(case));
             }
         }
         diagnoses.push(diagnosis);

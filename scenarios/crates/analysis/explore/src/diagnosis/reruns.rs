@@ -10,7 +10,7 @@ use report::diagnosis::{Amount, Subject};
 use report::run::Run;
 use report::run_data;
 use report::time::Micros;
-use runner::{Engine, RunObserver};
+use runner::{Case, Engine, RunObserver};
 use scenario::plan::Plan;
 
 use crate::parallel;
@@ -52,11 +52,12 @@ impl Candidate {
     }
 
     /// Runs the plan with the change, and records the run for comparison in the HTML report.
-    pub fn record(&self, plan: &Plan, cluster: &Cluster) -> (String, Run) {
-        let (mut plan, mut cluster) = (plan.clone(), cluster.clone());
+    pub fn record(&self, case: &Case<'_>) -> (String, Run) {
+        let (mut plan, mut cluster) = (case.plan().clone(), case.cluster().clone());
         self.apply(&mut plan, &mut cluster);
         let mut observer = RunObserver { builds_recording: true, ..RunObserver::default() };
-        (self.change.to_string(), runner::run(&plan, &cluster, &mut observer))
+        let changed = Case::of_plan(plan, &cluster).ignoring_cluster_files();
+        (self.change.to_string(), changed.run_with(&mut observer))
     }
 }
 
@@ -119,7 +120,8 @@ pub(super) struct Reruns<'a> {
 }
 
 impl<'a> Reruns<'a> {
-    pub fn new(run: &'a Run, plan: &'a Plan, cluster: &'a Cluster, engine: &'a Engine) -> Self {
+    pub fn new(run: &'a Run, case: &'a Case<'_>) -> Self {
+        let (plan, cluster, engine) = (case.plan(), case.cluster(), case.engine());
         let affordable = EVENTS_MAX / run.statistics.events.max(1);
         let (budget, threads) = if !run.is_reproducible() {
             // A re-run would differ even without a change, so it could prove nothing.
@@ -206,7 +208,8 @@ fn execute(
         candidate.apply(&mut plan, &mut cluster);
     }
 
-    let mut run = engine.rerun(&plan, &cluster);
+    // A change may fix an error in the cluster's files, which are not read again.
+    let mut run = Case::of_plan(plan, &cluster).on(engine).ignoring_cluster_files().run();
     // The timeline is most of a run's memory, and only that of the original run is shown.
     std::mem::take(run_data::timeline_mut(&mut run));
     run
@@ -224,9 +227,9 @@ mod tests {
             [timeline]\nsteps = [{ at = '1s', do = 'nothing' }]";
         let scenario = scenario::parse(source, "x").expect("the scenario is valid");
         let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
-        let plan = scenario::plan::make_plan(&scenario, &cluster, 1);
-        let run = runner::run(&plan, &cluster, &mut RunObserver::default());
-        let mut reruns = Reruns::new(&run, &plan, &cluster, &Engine::Model);
+        let case = Case::new(&scenario, &cluster, 1);
+        let run = case.run();
+        let mut reruns = Reruns::new(&run, &case);
         let budget = reruns.experiments_left();
         reruns.get(&Variant { seed_offset: 1, ..Variant::default() });
         assert_eq!(reruns.experiments_left(), budget - 1);

@@ -18,8 +18,7 @@ use process::ProcessCache;
 use render::search::{PointOutcome, Search, TriedPoint};
 use report::application::{ApplicationReport, ClientProfile};
 use report::run::{InconclusiveKind, InconclusiveReason, Run, Verdict};
-use runner::interactive::InteractiveRun;
-use runner::{ApplicationOptions, Engine, RunObserver, add_cluster_errors};
+use runner::{ApplicationOptions, Case, Engine, RunObserver};
 use scenario::application::Application;
 use scenario::build::{self, Builder};
 use scenario::expect::Expectations;
@@ -632,16 +631,16 @@ impl Searcher<'_> {
 
         let cluster =
             self.target.resolve(scenario).expect("an injection point is valid for any cluster");
-        let plan = plan::make_plan(scenario, &cluster, self.options.seed);
+        let case = Case::new(scenario, &cluster, self.options.seed).on(&self.options.engine);
         let has_shortcuts = !application.is_exact;
-        let observer = RunObserver { application, ..RunObserver::default() }.with_report(&plan);
-        let mut running = InteractiveRun::on_engine(&self.options.engine, plan, &cluster, observer);
+        let observer =
+            RunObserver { application, ..RunObserver::default() }.with_report(case.plan());
+        let mut running = case.start(observer);
         if running.run_until(machine::Instant::NEVER, &mut |_| is_cancelled()) {
             return None;
         }
 
-        let mut run = running.finish();
-        add_cluster_errors(&mut run, &cluster);
+        let run = running.finish();
         let mut scenario = record::record(scenario, &cluster, &run, &[]);
         if run.inconclusive_reasons.iter().any(is_cancellation) {
             scenario.fingerprint = None;

@@ -23,13 +23,13 @@ use report::rule::Rule;
 use report::apache_build::ApacheBuild;
 use report::known::ViolationKind;
 use report::run::{ExecutedStep, Run, Violation};
-use runner::Engine;
+use runner::{Case, Engine};
 use scenario::action::ActionKind;
 use scenario::expect::{Expectations, ExpectedOutage};
 use scenario::selector::{Role, Selector};
 use scenario::step::{StepEntry, StepTime, default_id};
 use scenario::time::{Anchor, Window};
-use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
+use scenario::{Scenario, ScenarioError, TargetCluster, record};
 
 use crate::chaos::{FIRST_FAULT_AT, LOST, RESTARTED};
 use edits::{FEWER_NODES, SIMPLER_CLUSTER, SIMPLER_TOPIC, workload_edits};
@@ -75,8 +75,9 @@ pub enum Preserve<'a> {
 
 impl Preserve<'_> {
     fn violation(self, run: &Run) -> Option<&Violation> {
-        let mut all = run.violations.iter();
-        match (self, run.main_violation()?) {
+        // No edit of the scenario removes an error in the cluster's files.
+        let mut all = run.violations.iter().filter(|violation| !violation.is_file_error());
+        match (self, run.main_violation_of_events()?) {
             (Self::UnmetExpectation, _) => all.find(|violation| violation.is_expectation()),
             (Self::Id(id), _) => all.find(|violation| violation.identity().to_string() == id),
             (Self::MainViolation, main) if main.is_expectation() => {
@@ -135,19 +136,14 @@ pub fn shrink_on(
             .with_help("try `clock = \"simulated\"`"));
     }
 
-    let first = engine.rerun(&plan::make_plan(original, cluster, seed), cluster);
+    let first = Case::new(original, cluster, seed).on(engine).run();
     let Some(violation) = preserve.violation(&first).cloned() else {
-        let how =
-            if let Preserve::Id(id) = preserve { format!(" with `{id}`") } else { String::new() };
-        let message =
-            format!("the run with seed {seed} does not fail{how}, so there is nothing to shrink");
-        return Err(ScenarioError::in_file(&original.source.file, message)
-            .with_help("pass the --seed of a failing run"));
+        return Err(nothing_to_shrink(&original.source.file, &first, preserve));
     };
 
     let mut best = record::standalone(original, cluster, files);
     // The violation is an accepted known issue. It must fail the shrunk scenario.
-    if first.violations.is_empty() {
+    if !first.violations.contains(&violation) {
         best.expect.known.clear();
     }
     let imported =
@@ -201,6 +197,25 @@ pub fn shrink_on(
     let scenario =
         Scenario { description, seed: Some(seed), fingerprint: Some(fingerprint), apache, ..best };
     Ok(ShrunkScenario { scenario, violation, steps, runs })
+}
+
+fn nothing_to_shrink(file: &str, run: &Run, preserve: Preserve<'_>) -> ScenarioError {
+    let subject = format!("the run with seed {}", run.seed);
+    if let Some(Violation { invariant, message, .. }) =
+        run.violations.iter().find(|violation| violation.is_file_error())
+    {
+        let message = format!(
+            "{subject} fails because of {invariant}, which shrinking cannot remove: {message}"
+        );
+        return ScenarioError::in_file(file, message).with_help("fix the cluster's files");
+    }
+    let result = match (preserve, run.inconclusive_reasons.first()) {
+        (Preserve::Id(id), _) => format!("does not fail with `{id}`"),
+        (_, Some(reason)) => format!("is inconclusive ({reason})"),
+        (_, None) => "does not fail".to_owned(),
+    };
+    ScenarioError::in_file(file, format!("{subject} {result}, so there is nothing to shrink"))
+        .with_help("pass the --seed of a failing run")
 }
 
 struct Shrinker<'a> {
@@ -380,7 +395,7 @@ impl Shrinker<'_> {
     fn try_candidate(&mut self, mut candidate: Scenario) -> bool {
         let Some(run) = self.run(&mut candidate) else { return false };
         // The main violation of a run that does not fail is an accepted known issue.
-        if run.violations.is_empty() {
+        if run.violations.iter().all(Violation::is_file_error) {
             return false;
         }
         let Some(violation) = self.preserve.violation(&run) else { return false };
@@ -391,7 +406,7 @@ impl Shrinker<'_> {
 
         self.violation = violation.clone();
         self.effective_steps =
-            run.steps.into_iter().filter(|step| step.had_effect()).map(|step| step.id).collect();
+            run.steps.iter().filter(|step| step.had_effect()).map(|step| step.id.clone()).collect();
         self.fingerprint = run.fingerprint;
         self.apache = run.apache;
         self.best = candidate;
@@ -418,8 +433,7 @@ impl Shrinker<'_> {
             process_cpu_seconds: self.process_cpu_seconds,
         };
         self.is_interrupted = (self.on_progress)(progress).is_break();
-        let plan = plan::make_plan(candidate, &cluster, self.seed);
-        let run = self.engine.rerun(&plan, &cluster);
+        let run = Case::new(candidate, &cluster, self.seed).on(self.engine).run();
         self.process_cpu_seconds += run.statistics.cpu_seconds;
         Some(run)
     }

@@ -4,6 +4,7 @@ use machine::{Duration, SortedSet};
 use proptest::prelude::*;
 use proptest::sample::{Index, select, subsequence};
 use report::run::Verdict;
+use runner::Case;
 use runner::RunObserver;
 use scenario::build::{self, Builder, secs};
 use scenario::selector::Selector;
@@ -176,8 +177,7 @@ fn is_safe_in_full(source: &SourceCluster, nodes: &[String], wipes: bool) -> boo
     }
     let scenario: scenario::Scenario = scenario.try_into().expect("the scenario is valid");
     let cluster = scenario.build_cluster(source.imported.clone()).expect("it was imported");
-    let plan = scenario::plan::make_plan(&scenario, &cluster, 11);
-    let impact = runner::run(&plan, &cluster, &mut RunObserver::default()).impact;
+    let impact = Case::new(&scenario, &cluster, 11).run().impact;
     // A sole replica has nothing to catch up with, so its outage lasts only as long as its restart.
     let was_offline = impact
         .lowest_redundancy

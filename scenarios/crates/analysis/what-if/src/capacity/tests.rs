@@ -6,6 +6,7 @@ use machine::SortedSet;
 use proptest::prelude::*;
 use proptest::sample::subsequence;
 use report::run::Run;
+use runner::Case;
 use runner::RunObserver;
 
 use super::{CapacityInputs, LoadModel, WriteRate};
@@ -39,8 +40,7 @@ fn simulate(seconds: u64, rest: &str) -> Run {
     let text = format!("name = 'capacity'\nduration = '{seconds}s'\n{rest}");
     let scenario = scenario::parse(&text, "capacity").expect("the scenario is valid");
     let cluster = scenario.build_cluster(None).expect("the scenario defines its cluster");
-    let plan = scenario::plan::make_plan(&scenario, &cluster, 1);
-    runner::run(&plan, &cluster, &mut RunObserver::default())
+    Case::new(&scenario, &cluster, 1).run()
 }
 
 /// The second at which the step `over` fires.

@@ -11,6 +11,7 @@ use kafka_wire::id::TopicPartition;
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{Duration, Instant, SortedMap};
 use report::run::Run;
+use runner::Case;
 use runner::{RunObserver, SimWorldQuery};
 use scenario::ScenarioError;
 use scenario::build::{ClientOperation, END, START, outage};
@@ -310,14 +311,14 @@ impl ReducedRun<'_> {
         let runner = setup.runner();
         let (scenario, cluster) = runner.scenario(&setup.question, &setup.experiment, &expected)?;
         let reproduce_command = self.question.command_line.clone();
-        let plan = make_plan(&scenario, &cluster, seed);
+        let case = Case::new(&scenario, &cluster, seed);
         let observer = RunObserver { reproduce_command, ..RunObserver::default() };
         // One page embeds dozens of these runs, and requests would be most of its size.
-        let mut observer = RunObserver { requests: None, ..observer.with_report(&plan) };
+        let mut observer = RunObserver { requests: None, ..observer.with_report(case.plan()) };
         if !finds_causes {
-            return Ok(runner::run(&plan, &cluster, &mut observer));
+            return Ok(case.run_with(&mut observer));
         }
-        Ok(diagnosis::run_without_experiments(&plan, &cluster, &mut observer))
+        Ok(diagnosis::run_without_experiments(&case, &mut observer))
     }
 
     /// Finds the leaders at the time of the failure. They depend on the seed but not on topics or
@@ -335,7 +336,7 @@ impl ReducedRun<'_> {
         plan.topics.clear();
         plan.duration = setup.experiment.first_loss_at.saturating_sub(Duration::from_secs(1));
         let (_, deployment) =
-            runner::run_for_final_state(&plan, &cluster, &mut RunObserver::default());
+            Case::of_plan(plan, &cluster).run_for_final_state(&mut RunObserver::default());
 
         let history = &deployment.history;
         let world = &deployment.world;

@@ -11,6 +11,8 @@ use machine::Instant;
 use report::apache_build::{ApacheBuild, Instrumentation};
 use report::rule::Rule;
 use report::run::{InconclusiveKind, Run};
+use report::time::duration;
+use report::verdict::Finding;
 use runner::external::{ExternalProcess, ExternalRun, Program};
 use scenario::plan::Plan;
 
@@ -18,6 +20,7 @@ use super::admin_tool::AdminTool;
 use super::input_producer::InputProducer;
 use super::installation::Installation;
 use super::java_process::JavaProcess;
+use super::run_state::Doubt;
 use super::run_state::RunState;
 use super::stalls::UNSOUND_INVARIANTS;
 use super::{settings, support, zoo_cfg};
@@ -112,8 +115,23 @@ impl ExternalRun for ApacheRun {
             && !self.state.borrow().waived.contains_key(&invariant)
     }
 
-    fn finish(&self, run: &mut Run) {
-        let state = &mut *self.state.borrow_mut();
+    fn findings(&self) -> Vec<Finding> {
+        let state = self.state.borrow();
+        let mut findings = Vec::new();
+        if let Some(Doubt { since, reason }) = &state.doubt {
+            findings.push(Finding::UnreliableHistory {
+                since: duration(since.as_micros()),
+                reason: format!("at {since}, {reason}"),
+            });
+        }
+        if let Some(reason) = state.missing_class.clone() {
+            findings.push(Finding::Inconclusive(InconclusiveKind::MissingClass.with(reason)));
+        }
+        findings
+    }
+
+    fn describe(&self, run: &mut Run) {
+        let state = self.state.borrow();
         let releases = Vec::from_iter(state.started_releases.iter().cloned());
         run.apache = self.build.clone().map(|build| ApacheBuild { releases, ..build });
         if state.releases.are_instrumented {
@@ -133,17 +151,10 @@ impl ExternalRun for ApacheRun {
         for (invariant, reason) in &state.waived {
             run.warnings.push(format!("`{invariant}` was not evaluated, because {reason}"));
         }
-        if let Some(doubt) = &state.doubt {
-            doubt.apply_to(run);
-        }
         if state.has_failed {
             // The run ended when the engine stopped the first process, which may have been a voter.
             let end = run.end();
             run.impact.quorum_outages.retain(|outage| outage.period.from < end);
-        }
-        if let Some(reason) = state.missing_class.clone() {
-            // All processes were stopped, which causes the other reasons.
-            run.inconclusive_reasons = vec![InconclusiveKind::MissingClass.with(reason)];
         }
     }
 }

@@ -14,9 +14,9 @@ use process::Activity;
 use process::hosted::{HostedProcess, Signal, Termination};
 use runner::external::Program;
 
-use super::doubt::Doubt;
 use super::launch::needs_format;
 use super::retry_limiter::{self, RetryLimiter};
+use super::run_state::Doubt;
 use super::run_state::RunState;
 use super::settings;
 use super::stalls::{self, Stalls};

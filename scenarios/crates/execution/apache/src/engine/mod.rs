@@ -6,7 +6,6 @@
 mod admin_tool;
 mod apache_run;
 mod classpath;
-mod doubt;
 mod foreign_nodes;
 mod input_producer;
 mod installation;

@@ -19,7 +19,6 @@ use scenario::java::JavaProgram;
 use scenario::plan::Plan;
 use scenario::tool::Tool;
 
-use super::doubt::Doubt;
 use super::foreign_nodes::ForeignNodes;
 use super::installation::{Installation, InstalledRelease};
 use super::launch::{ClusterSetup, JavaLaunch, SETTINGS_FILE};
@@ -285,4 +284,11 @@ fn names_of(node: &str, cluster: &Cluster) -> (String, Vec<String>) {
     }
     names.retain(|name| !is_loopback(name));
     (own_name.to_owned(), names.into_iter().collect())
+}
+
+/// The first moment at which a process could not be simulated, or its activity could not be
+/// interpreted. From then on, the history may be wrong.
+pub struct Doubt {
+    pub since: Instant,
+    pub reason: String,
 }

@@ -11,6 +11,7 @@ use machine::Machine;
 use report::apache_build::ApacheBuild;
 use report::rule::Rule;
 use report::run::Run;
+use report::verdict::Finding;
 use scenario::ScenarioError;
 use scenario::java::JavaProgram;
 use scenario::plan::Plan;
@@ -52,8 +53,11 @@ pub trait ExternalRun {
     /// Whether the processes emit the events that this invariant needs.
     fn evaluates(&self, invariant: Rule) -> bool;
 
-    /// Adds the engine's description and its reasons for doubt, before the verdict is set.
-    fn finish(&self, run: &mut Run);
+    /// What the engine contributes to the verdict.
+    fn findings(&self) -> Vec<Finding>;
+
+    /// Adds the engine's description, costs and warnings to a finished run.
+    fn describe(&self, run: &mut Run);
 }
 
 /// Only a producer of an application's input has a view.

@@ -1,6 +1,6 @@
 //! Evaluates the invariants and the expectations, and finds the reasons for an inconclusive run.
 
-pub(crate) mod cluster_errors;
+pub(crate) mod cluster_files;
 pub(crate) mod declared_topics;
 pub(crate) mod evaluator;
 pub(crate) mod expectation_inputs;

@@ -1,10 +1,12 @@
 //! Results that are only evaluated at the end of a run: lost records compared with the allowed
-//! losses, and the results of admin tools.
+//! losses, the results of admin tools, and the limits of the model that the run has reached.
 
-use invariants::{InvariantFailure, InvariantSet};
+use invariants::{InvariantFailure, InvariantSet, OpenCondition};
+use kraft::raft::InitialControllers;
 use locales::message;
 use report::failure_id::FailureReason;
 use report::impact::Impact;
+use report::not_simulated::NotSimulated;
 use report::run::{
     AllowedLoss, Expectation, ExpectationKind, ExpectationStatus, InconclusiveKind,
     InconclusiveReason,
@@ -141,4 +143,57 @@ pub(crate) fn unobserved_exit(
     })?;
     let message = format!("{}, in another cluster, has exited: {}", exit.node, exit.error);
     Some(InconclusiveKind::NotSimulated.with(message))
+}
+
+/// Reports each unhealthy condition that lasted to the end of the run but never exceeded its time
+/// limit, because faults kept resetting its timer. These make the run inconclusive.
+pub(crate) fn undecidable_limits(
+    invariants: &InvariantSet,
+) -> impl Iterator<Item = InconclusiveReason> {
+    invariants.open_conditions().filter(|(_, open)| open.is_undecidable).map(|(invariant, open)| {
+        let OpenCondition { subject, since, .. } = open;
+        InconclusiveKind::TimeLimitRestarted.with(format!(
+            "{invariant} has been waiting for {subject} since {since}, but faults kept resetting \
+             its time limit; extend the run with a fault-free period"
+        ))
+    })
+}
+
+/// The first feature of the scenario that only Apache's code has.
+pub(crate) fn missing_feature(not_simulated: &[NotSimulated]) -> Option<InconclusiveReason> {
+    let limit = not_simulated.iter().find(|limit| limit.needs_apache_engine())?;
+    Some(InconclusiveKind::NotSimulated.with(format!("the scenario has {limit}")))
+}
+
+/// In a dynamic quorum, each voter replaces its listed address with the one that it advertises
+/// (`UpdateRaftVoter`, KIP-853). The model does not, which matters if the two lead to different
+/// places.
+pub(crate) fn changed_voter_address(deployment: &Deployment) -> Option<InconclusiveReason> {
+    let Deployment { history, world, .. } = deployment;
+    for (node, replica) in history.raft.controllers() {
+        if let InitialControllers::List(voters) = &replica.config.format.initial_controllers
+            && let Some((_, listed, _)) = voters.iter().find(|(id, ..)| *id == replica.id)
+            && let Some(advertised) = &replica.config.advertised_address
+            && history.raft.controllers().any(|(other, _)| {
+                world.destination(other, advertised) != world.destination(other, listed)
+            })
+        {
+            return Some(InconclusiveKind::NotSimulated.with(format!(
+                "{} is listed as {listed} but advertises {advertised}. Kafka then changes the \
+                 voter's address, which the model does not simulate; try `--engine apache`",
+                world.name_of(node)
+            )));
+        }
+    }
+    None
+}
+
+/// Kafka's recovery keeps a gap between segments, and can lose records. The model lacks that bug.
+pub(crate) fn truncation_at_gap(deployment: &Deployment) -> Option<String> {
+    let (node, at) = deployment.history.truncated_at_gap?;
+    Some(format!(
+        "at {at}, {} truncated a log at a gap between segments. Kafka keeps such a gap and can \
+         lose records, which the model does not simulate; try `--engine apache`",
+        deployment.world.name_of(node)
+    ))
 }

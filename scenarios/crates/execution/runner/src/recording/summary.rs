@@ -3,15 +3,13 @@
 use cluster::Cluster;
 use history::MetadataOwner;
 use history::kafka::{KafkaState, Reader, ReaderCounts, TopicSummary};
-use invariants::{Exemption, ExemptionReason, InvariantSet, OpenCondition, Scope};
+use invariants::{Exemption, ExemptionReason, InvariantSet, Scope};
 use kafka_client::describe::{self, PartitionDescription, TopicDescription};
 use kafka_wire::id::{BrokerId, TopicPartition};
-use kraft::raft::InitialControllers;
 use machine::{Instant, Machine, SortedSet};
 use report::rule::Rule;
 use report::run::{
-    ClientSummary, ExemptPeriod, InconclusiveKind, InconclusiveReason, InvariantResults,
-    ReaderSummary, Run, Statistics, Table,
+    ClientSummary, ExemptPeriod, InvariantResults, ReaderSummary, Run, Statistics, Table,
 };
 use report::style::first_names;
 use report::time::duration;
@@ -330,26 +328,12 @@ pub fn exempt_periods(invariants: &InvariantSet, deployment: &Deployment) -> Vec
     all
 }
 
-/// Reports each unhealthy condition that lasted to the end of the run but never exceeded its time
-/// limit, because faults kept resetting its timer. These make the run inconclusive.
-pub(crate) fn undecidable_limits(
-    invariants: &InvariantSet,
-) -> impl Iterator<Item = InconclusiveReason> {
-    invariants.open_conditions().filter(|(_, open)| open.is_undecidable).map(|(invariant, open)| {
-        let OpenCondition { subject, since, .. } = open;
-        InconclusiveKind::TimeLimitRestarted.with(format!(
-            "{invariant} has been waiting for {subject} since {since}, but faults kept resetting \
-             its time limit; extend the run with a fault-free period"
-        ))
-    })
-}
-
-/// Returns the result of each invariant. `run` must already contain its violations, exemptions and
-/// exempt periods. `allowed` lists the invariants that an allowed loss violated.
+/// Returns the result of each invariant. `run` must already contain its exemptions and exempt
+/// periods.
 pub fn invariants(
     invariants: &InvariantSet,
     run: &Run,
-    allowed: &SortedSet<Rule>,
+    violated: &SortedSet<Rule>,
 ) -> InvariantResults {
     let evaluated: Vec<_> = invariants.evaluated().collect();
     let mut results = InvariantResults::default();
@@ -358,9 +342,8 @@ pub fn invariants(
     }
     let of_jvms = invariant_list::of_jvms().filter(|invariant| invariants.contains(invariant.id));
     for name in invariant_list::invariants().chain(of_jvms).map(|invariant| invariant.id) {
-        let mut violations = run.violations.iter().chain(&run.accepted);
         let mut gaps = run.exemptions.iter().chain(&run.exempt_periods);
-        if violations.any(|violation| violation.invariant == name) || allowed.contains(&name) {
+        if violated.contains(&name) {
             results.violated.push(name);
         } else if !evaluated.contains(&name) {
             results.not_evaluated.push(name);
@@ -492,40 +475,4 @@ pub(crate) fn offline_log_dirs(deployment: &Deployment) -> Vec<String> {
         }
     }
     warnings
-}
-
-/// In a dynamic quorum, each voter replaces its listed address with the one that it advertises
-/// (`UpdateRaftVoter`, KIP-853). The model does not, which matters if the two lead to different
-/// places.
-pub(crate) fn changed_voter_address(deployment: &Deployment) -> Option<InconclusiveReason> {
-    let Deployment { history, world, processes, .. } = deployment;
-    if processes.external.is_some() {
-        return None;
-    }
-    for (node, replica) in history.raft.controllers() {
-        if let InitialControllers::List(voters) = &replica.config.format.initial_controllers
-            && let Some((_, listed, _)) = voters.iter().find(|(id, ..)| *id == replica.id)
-            && let Some(advertised) = &replica.config.advertised_address
-            && history.raft.controllers().any(|(other, _)| {
-                world.destination(other, advertised) != world.destination(other, listed)
-            })
-        {
-            return Some(InconclusiveKind::NotSimulated.with(format!(
-                "{} is listed as {listed} but advertises {advertised}. Kafka then changes the \
-                 voter's address, which the model does not simulate; try `--engine apache`",
-                world.name_of(node)
-            )));
-        }
-    }
-    None
-}
-
-/// Kafka's recovery keeps a gap between segments, and can lose records. The model lacks that bug.
-pub(crate) fn truncation_at_gap(deployment: &Deployment) -> Option<String> {
-    let (node, at) = deployment.history.truncated_at_gap?;
-    Some(format!(
-        "at {at}, {} truncated a log at a gap between segments. Kafka keeps such a gap and can \
-         lose records, which the model does not simulate; try `--engine apache`",
-        deployment.world.name_of(node)
-    ))
 }

@@ -18,7 +18,6 @@ use crate::load::{LoadedScenario, TargetArgs};
 use crate::options::{JobsArgs, SeedArgs};
 use crate::progress;
 use crate::signals;
-use crate::single_run::run_once;
 use crate::terminal::{self, Exit};
 use crate::{diagnostics, output};
 
@@ -158,7 +157,7 @@ fn print_result(args: &AcceptArgs, added: &[InlineTable], text: &str) {
 fn run_seeds(scenario: &LoadedScenario, seeds: &RangeInclusive<u64>) -> Vec<Run> {
     let progress = progress::start(None, "starting");
     let on_progress = |done, all| progress.set_message(format!("{done} of {all} runs"));
-    in_parallel(&Vec::from_iter(seeds.clone()), &on_progress, |&seed| run_once(scenario, seed))
+    in_parallel(&Vec::from_iter(seeds.clone()), &on_progress, |&seed| scenario.case(seed).run())
 }
 
 /// Prints the first violation that is not an outage. Returns `true` if there is one.

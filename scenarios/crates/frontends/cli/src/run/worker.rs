@@ -11,8 +11,9 @@ use monitoring::Rules;
 use render::text;
 use report::run::{Expectation, ExpectationKind, ExpectationStatus, Run, Statistics, Verdict};
 use report::run_data;
-use runner::{RunObserver, ScrapeOptions, add_cluster_errors};
-use scenario::{plan, record};
+use report::verdict::Finding;
+use runner::{Case, RunObserver, ScrapeOptions};
+use scenario::record;
 
 use super::args::RunArgs;
 use super::reproduce;
@@ -96,7 +97,8 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
     let (scenario, cluster) = loaded.at_seed(seed);
     let scenario = scenario.as_ref();
     let cluster = cluster.as_ref();
-    let plan = plan::make_plan(scenario, cluster, seed);
+    let case = Case::new(scenario, cluster, seed).on(&loaded.engine);
+    let plan = case.plan();
 
     let mut trace = args.trace.is_some().then(Vec::new);
     let mut done_ms = 0;
@@ -106,7 +108,7 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
     };
     let mut on_progress = |at: Instant| advance(at.as_micros() / 1_000);
     let target = args.target.for_replay(loaded);
-    let mut scrapes = ScrapeOptions::for_charts(&plan);
+    let mut scrapes = ScrapeOptions::for_charts(plan);
     scrapes.interval = args.monitoring.scrape_interval.unwrap_or(scrapes.interval);
     let mut observer = RunObserver {
         trace: trace.as_mut().map(|bytes| bytes as &mut dyn Write),
@@ -119,11 +121,11 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
         ..RunObserver::default()
     };
     if args.html.is_some() {
-        observer = observer.with_report(&plan);
+        observer = observer.with_report(plan);
     }
 
     let cpu_before = thread_cpu_micros();
-    let mut run = loaded.engine.run(&plan, cluster, &mut observer);
+    let mut run = case.run_with(&mut observer);
     add_cost(&mut run.statistics, thread_cpu_micros().saturating_sub(cpu_before));
     // The progress bar expects the full duration, even if the run has ended early.
     advance(scenario.duration.value.as_millis());
@@ -133,15 +135,13 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
     // The point at which a run reaches the memory limit is not determined by its seed.
     if !run.has_exceeded_memory() {
         if args.twice {
-            let replay = loaded.engine.run(&plan, cluster, &mut RunObserver::default());
-            second_fingerprint = Some(replay.fingerprint);
+            second_fingerprint = Some(case.run().fingerprint);
         }
         if is_as_saved(args, loaded, seed) {
             saved_fingerprint = loaded.scenario.fingerprint.clone();
         }
     }
 
-    add_cluster_errors(&mut run, cluster);
     if let Some(warning) = loaded.scope().and_then(|scope| scope.warning()) {
         run.warnings.push(warning);
     }
@@ -149,7 +149,7 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
 
     run.shrink = Some(reproduce::shrink_command(&loaded.path, seed, args.chaos, &target));
     if run.verdict == Verdict::Fail && loaded.engine.is_model() {
-        run.confirm = reproduce::confirm_command(&loaded.path, &plan, cluster, args.chaos, &target);
+        run.confirm = reproduce::confirm_command(&loaded.path, plan, cluster, args.chaos, &target);
     } else if run.verdict == Verdict::Fail
         && run.apache.as_ref().is_some_and(|build| !build.is_cold_start)
     {
@@ -160,7 +160,7 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
 
     let sometimes_points = plan.expectations.sometimes.clone();
     if args.total_runs() == 1 {
-        report_sometimes(&mut run, &sometimes_points);
+        run = with_coverage(run);
     }
 
     // Re-runs on Apache's code are slow, so they are left to `explain`.
@@ -169,10 +169,10 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
             preview(text::result(&run, &terminal::stdout_style()));
         }
         let subjects = run.leading_subjects();
-        diagnosis::diagnose(&mut run, &subjects, &plan, cluster, &loaded.engine);
+        diagnosis::diagnose(&mut run, &subjects, &case);
     }
     if args.html.is_some() {
-        runner::add_traffic(&mut run, &plan, cluster);
+        case.add_traffic(&mut run);
     }
 
     let mut record = None;
@@ -210,17 +210,19 @@ fn is_as_saved(args: &RunArgs, loaded: &LoadedScenario, seed: u64) -> bool {
 }
 
 /// `sometimes` applies to a set of runs, so a single run that misses a point only gets a warning.
-fn report_sometimes(run: &mut Run, coverage_points: &[String]) {
-    for coverage_point in coverage_points {
+fn with_coverage(mut run: Run) -> Run {
+    for coverage_point in run.sometimes.clone() {
         let text = format!("sometimes {coverage_point}");
-        if run.coverage_points.contains(coverage_point) {
+        if run.coverage_points.contains(&coverage_point) {
             let kind = ExpectationKind::Condition;
             let held = ExpectationStatus::Held;
-            run.expectations.push(Expectation::new(kind, text, held, "reached".to_owned()));
+            let reached = Expectation::new(kind, text, held, "reached".to_owned());
+            run = run.with_finding(Finding::Expectation(reached));
         } else {
             run.warnings.push(format!("`{text}` was not reached in this run; try several seeds"));
         }
     }
+    run
 }
 
 fn add_cost(statistics: &mut Statistics, cpu_micros: u64) {

@@ -2,13 +2,12 @@
 
 use std::path::Path;
 
-use cluster::Cluster;
 use cluster::shell::quote;
 use explore::diagnosis;
 use explore::shrink::Preserve;
 use report::run::Run;
-use runner::{Engine, RunObserver};
-use scenario::{Scenario, ScenarioError, TargetCluster, plan, record};
+use runner::{Case, RunObserver};
+use scenario::{ScenarioError, TargetCluster, record};
 
 use super::jobs::Sweep;
 use crate::error::CommandError;
@@ -70,31 +69,24 @@ impl Counterexample {
         if shrunk.scenario.commands().is_some() {
             command += " --allow-commands";
         }
-        let run = explain(&shrunk.scenario, &cluster, seed, &loaded.engine, command, has_html);
+        let case = Case::new(&shrunk.scenario, &cluster, seed).on(&loaded.engine);
+        let run = explain(&case, command, has_html);
         Ok(Self { run, text, file, interruption })
     }
 }
 
-/// Runs a scenario and diagnoses the result. `command` replays it.
-pub fn explain(
-    scenario: &Scenario,
-    cluster: &Cluster,
-    seed: u64,
-    engine: &Engine,
-    command: String,
-    has_html: bool,
-) -> Run {
-    let plan = plan::make_plan(scenario, cluster, seed);
+/// Runs a case and diagnoses the result. `command` replays it.
+pub fn explain(case: &Case<'_>, command: String, has_html: bool) -> Run {
     let mut observer = RunObserver { reproduce_command: command, ..RunObserver::default() };
     if has_html {
-        observer = observer.with_report(&plan);
+        observer = observer.with_report(case.plan());
     }
-    let mut run = engine.run(&plan, cluster, &mut observer);
+    let mut run = case.run_with(&mut observer);
     // Re-runs on Apache's code are slow, so they are left to `explain`.
-    if engine.is_model() {
+    if case.engine().is_model() {
         let subjects = run.leading_subjects();
-        diagnosis::diagnose(&mut run, &subjects, &plan, cluster, engine);
+        diagnosis::diagnose(&mut run, &subjects, case);
     }
-    runner::add_traffic(&mut run, &plan, cluster);
+    case.add_traffic(&mut run);
     run
 }

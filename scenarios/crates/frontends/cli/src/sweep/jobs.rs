@@ -10,7 +10,6 @@ use render::sweep::{SweptFailure, SweptRun};
 use report::run::Run;
 use report::run::Verdict;
 use runner::RunObserver;
-use scenario::plan;
 
 use super::SweepArgs;
 use crate::driver::RunId;
@@ -20,7 +19,6 @@ use crate::run::{
     RejectedScenario, rerun_command, select_engines, shrink_command, thread_cpu_micros,
 };
 use crate::shrink::ShrinkBudget;
-use crate::single_run::run_once;
 use crate::terminal;
 
 /// Seeds that are multiples of this number run twice, to verify that the simulator is
@@ -127,9 +125,9 @@ impl Sweep {
         let scenario = loaded.fixed_at(seed);
 
         let cpu_before = thread_cpu_micros();
-        let plan = plan::make_plan(&scenario.scenario, &scenario.cluster, seed);
+        let case = scenario.case(seed);
         let mut observer = RunObserver { stops_at_memory_limit: true, ..RunObserver::default() };
-        let mut run = scenario.engine.run(&plan, &scenario.cluster, &mut observer);
+        let mut run = case.run_with(&mut observer);
         let cpu = thread_cpu_micros().saturating_sub(cpu_before);
         run.statistics.cpu_seconds += cpu as f64 / 1e6;
 
@@ -141,10 +139,8 @@ impl Sweep {
         // The point at which a run reaches the memory limit is not determined by its seed.
         let is_replayed =
             seed.is_multiple_of(DETERMINISM_CHECK_INTERVAL) && !run.has_exceeded_memory();
-        let difference =
-            if is_replayed { describe_difference(&run, &run_once(&scenario, seed)) } else { None };
+        let difference = if is_replayed { describe_difference(&run, &case.run()) } else { None };
 
-        runner::add_cluster_errors(&mut run, &scenario.cluster);
         let mut swept = SweptRun::from(&run);
         // The database keeps this, so that a resumed or merged sweep cannot pass either.
         if let Some(text) = &difference {

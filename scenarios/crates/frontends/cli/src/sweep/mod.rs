@@ -503,16 +503,8 @@ fn show_failure(
         && let Some(failed) = summary.simplest_failure()
         && let Some(loaded) = sweep.scenario(&failed.scenario)
     {
-        let (scenario, cluster) = loaded.at_seed(failed.seed);
-        let command = failed.reproduce.clone();
-        let run = counterexample::explain(
-            &scenario,
-            &cluster,
-            failed.seed,
-            &loaded.engine,
-            command,
-            true,
-        );
+        let fixed = loaded.fixed_at(failed.seed);
+        let run = counterexample::explain(&fixed.case(failed.seed), failed.reproduce.clone(), true);
         shown = Some((format!("The simplest failing run: seed {}", failed.seed), run));
     }
 
