@@ -1,6 +1,6 @@
 //! Tests which violations `shrink` and `sweep` treat as the same failure.
 
-use render::sweep::{SweepSummary, SweptRun};
+use report::batch::{Batch, SweptRun};
 use report::failure_id::FailureId;
 use report::run::Run;
 use tests::{problems, root, run_scenario, run_source};
@@ -28,9 +28,13 @@ fn recovery_failures_differ_by_reason_and_not_by_node() {
     assert_eq!(identity(&runs[0]), identity(&runs[1]));
     assert_ne!(identity(&runs[0]), identity(&runs[2]));
 
-    let mut sweep = SweepSummary::default();
+    let mut sweep = Batch::default();
     runs.iter().for_each(|run| sweep.add(&SweptRun::from(run)));
-    assert_eq!(sweep.github_annotations().lines().count(), 2, "one line for each group");
+    assert_eq!(
+        render::sweep::github_annotations(&sweep).lines().count(),
+        2,
+        "one line for each group"
+    );
 }
 
 #[test]

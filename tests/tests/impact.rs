@@ -1,6 +1,6 @@
 //! Single runs and sweeps report impact regardless of the verdict.
 
-use render::sweep::{SweepSummary, SweptRun};
+use report::batch::{Batch, SweptRun};
 use report::impact::{ABORTED_AFTER_COMMIT, NO_COPY_LEFT, PartitionState};
 use report::not_simulated::NotSimulated;
 use report::run::{ExpectationStatus, Run, Verdict};
@@ -36,9 +36,11 @@ fn allowed_losses_are_counted_with_or_without_a_leader_and_can_be_denied() {
         assert_eq!(run.impact.lost[0].cause == NO_COPY_LEFT, step.is_empty());
         assert!(render::text::short(&run, &STYLE).contains("20 LOST from "));
 
-        let mut sweep = SweepSummary::default();
+        let mut sweep = Batch::default();
         sweep.add(&SweptRun::from(&run));
-        assert!(sweep.render(&STYLE).contains("1 run lost 20 acknowledged records"));
+        assert!(
+            render::sweep::render(&sweep, &STYLE).contains("1 run lost 20 acknowledged records")
+        );
 
         let denied = wiped_replica(step, "no-data-loss = true");
         assert!(denied.violations.iter().any(|violation| violation.invariant == "data-loss"));

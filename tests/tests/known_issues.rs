@@ -6,7 +6,7 @@ use std::fs;
 
 use explore::chaos::ChaosSource;
 use kafka_wire::release::KafkaRelease;
-use render::sweep::{SweepSummary, SweptRun};
+use report::batch::{Batch, SweptRun};
 use report::known::ViolationKind;
 use report::run::{Run, Verdict, Violation};
 use report::style::Style;
@@ -417,7 +417,7 @@ fn a_known_issue_far_above_its_recorded_rate_fails_a_sweep() {
     let known = SweptRun::from(&known);
     let clean = SweptRun { known: Vec::new(), ..known.clone() };
     for (affected, verdict) in [(2, Verdict::Pass), (20, Verdict::Fail)] {
-        let mut summary = SweepSummary::default();
+        let mut summary = Batch::default();
         (0..200).for_each(|run| summary.add(if run < affected { &known } else { &clean }));
         summary.limit_known_issues(|name, runs| {
             explore::chaos::runs_max(KnownIssue::named(name).expect("the issue exists"), runs)

@@ -8,8 +8,6 @@ pub mod diagnosis_rows;
 pub mod explain;
 pub mod headline;
 pub mod html;
-#[cfg(feature = "analyses")]
-pub mod impact;
 pub mod impact_rows;
 #[cfg(feature = "analyses")]
 pub mod kafka_variants;

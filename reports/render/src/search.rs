@@ -1,6 +1,7 @@
 //! The result of `rehearsal test`.
 
 use report::application::labelled;
+use report::batch::{Batch, SweptRun};
 use report::run::{Run, Verdict};
 use report::style::{Paint, Style, format_length, pluralize};
 use serde::Serialize;
@@ -26,6 +27,9 @@ pub struct Search {
     pub point: Option<String>,
     /// The scenario file that replays `run`.
     pub scenario: String,
+    /// The batch without `run`.
+    #[serde(skip)]
+    others: Batch,
 }
 
 /// An injection point (a fault at one moment, possibly after others) and its result.
@@ -87,8 +91,23 @@ impl PointOutcome {
 }
 
 impl Search {
-    /// A result with no injection points or notes.
-    pub fn new(verdict: Verdict, headline: String, run: Run, scenario: String) -> Self {
+    /// A result with no injection points or notes. `run` decides it, unless there are `gaps`, which
+    /// say what was not tested. `passed` are the runs in which the application worked.
+    pub fn new(
+        headline: String,
+        run: Run,
+        scenario: String,
+        passed: Vec<SweptRun>,
+        gaps: Vec<String>,
+    ) -> Self {
+        let mut others = Batch::new(true);
+        passed.iter().for_each(|run| others.add(run));
+        for gap in gaps {
+            others.add_result_of_all_runs("search", Verdict::Inconclusive, gap);
+        }
+        let mut batch = others.clone();
+        batch.add_run(&run);
+        let verdict = batch.verdict();
         Self {
             verdict,
             headline,
@@ -97,7 +116,15 @@ impl Search {
             run,
             point: None,
             scenario,
+            others,
         }
+    }
+
+    /// All runs together, from which the verdict was derived.
+    pub fn batch(&self) -> Batch {
+        let mut batch = self.others.clone();
+        batch.add_run(&self.run);
+        batch
     }
 
     /// The result as terminal text. With `lists_points`, it lists every injection point.

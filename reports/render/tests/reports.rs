@@ -1,8 +1,9 @@
 //! Tests the text and JSON reports of hand-written runs.
 
 use insta::assert_snapshot;
-use render::sweep::SweepSummary;
+use render::sweep::by_scenario;
 use render::text;
+use report::batch::Batch;
 use report::known::ViolationKind;
 use report::rule::Rule;
 use report::run::{
@@ -226,13 +227,14 @@ fn json_has_times_in_seconds() {
 
 #[test]
 fn the_summary_of_many_runs_lists_failures_first() {
-    let mut summary = SweepSummary::default();
+    let mut summary = Batch::default();
     let wanted = ["connection-loss".to_owned(), "session-resumed".to_owned()];
-    for run in [passed(), inconclusive(), failed()] {
-        summary.add_run(&run, &wanted);
+    for mut run in [passed(), inconclusive(), failed()] {
+        run.sometimes = wanted.to_vec();
+        summary.add_run(&run);
     }
     assert_eq!(summary.verdict(), Verdict::Fail);
-    assert_snapshot!(summary.render_by_scenario(&Style::default()), @r"
+    assert_snapshot!(by_scenario::render(&summary, &Style::default()), @r"
     FAIL  3 runs: 1 failed, 1 inconclusive, 1 passed; 1 coverage point never reached
 
     FAIL  lose-the-leader  seed 8
@@ -265,7 +267,7 @@ fn the_summary_of_many_runs_lists_failures_first() {
 
 #[test]
 fn runs_with_the_same_failure_are_grouped() {
-    let mut summary = SweepSummary::default();
+    let mut summary = Batch::default();
     for seed in 1..=30 {
         let mut run = match seed {
             20 => violating(Rule::CommittedWriteLost),
@@ -273,10 +275,10 @@ fn runs_with_the_same_failure_are_grouped() {
             _ => passed(),
         };
         run.seed = seed;
-        summary.add_run(&run, &[]);
+        summary.add_run(&run);
     }
     let style = Style::default();
-    let text = summary.render_by_scenario(&style);
+    let text = by_scenario::render(&summary, &style);
     let kinds: Vec<_> = text.lines().filter(|line| line.starts_with("FAIL")).collect();
     assert_snapshot!(kinds.join("\n"), @"
     FAIL  30 runs: 15 failed, 15 passed
@@ -284,37 +286,45 @@ fn runs_with_the_same_failure_are_grouped() {
     FAIL  lose-the-leader  seed 20
     ");
     assert_snapshot!(
-        summary.scenario_lines(&style).join("\n"),
+        by_scenario::lines(&summary, &style).join("\n"),
         @"FAIL  lose-the-leader  seeds 1..30  15 failed, 15 passed  first seed 2: \
              zookeeper-epoch-order"
     );
-    assert_eq!(summary.reproduce_commands(), ["rehearsal run lose-the-leader --seed 8"]);
+    assert_eq!(
+        by_scenario::reproduce_commands(&summary),
+        ["rehearsal run lose-the-leader --seed 8"]
+    );
 }
 
 #[test]
 fn an_unreached_coverage_point_makes_many_runs_inconclusive() {
-    let wanted = ["session-resumed".to_owned()];
-    let mut summary = SweepSummary::default();
-    summary.add_run(&passed(), &wanted);
-    assert_eq!(summary.verdict(), Verdict::Pass, "a single run need not reach the point");
-    summary.add_run(&passed(), &wanted);
+    let mut run = passed();
+    run.sometimes = vec!["session-resumed".to_owned()];
+    assert_eq!(Batch::from(&run).verdict(), Verdict::Pass, "a replay need not reach the point");
+    let mut summary = Batch::new(false);
+    summary.add_run(&run);
+    summary.add_run(&run);
     assert_eq!(summary.verdict(), Verdict::Inconclusive);
     assert_eq!(
-        summary.unreached_points(),
-        ["lose-the-leader: none of 2 runs reached the coverage point `session-resumed`"]
+        summary.results_of_all_runs()[0].message,
+        "lose-the-leader: none of 2 runs reached the coverage point `session-resumed`"
     );
-    assert_eq!(summary.reproduce_commands(), Vec::<String>::new(), "each run passed on its own");
+    assert_eq!(
+        by_scenario::reproduce_commands(&summary),
+        Vec::<String>::new(),
+        "each run passed on its own"
+    );
 }
 
 #[test]
 fn an_interrupted_command_does_not_pass() {
-    let mut summary = SweepSummary::default();
-    summary.add_run(&passed(), &[]);
+    let mut summary = Batch::default();
+    summary.add_run(&passed());
     summary.interrupted(1_000);
-    let text = summary.render_by_scenario(&Style::default());
+    let text = by_scenario::render(&summary, &Style::default());
     assert!(text.starts_with("INTERRUPTED  1 of 1,000 runs: 1 passed\n"), "{text}");
-    summary.add_run(&failed(), &[]);
-    assert!(summary.render_by_scenario(&Style::default()).starts_with("FAIL  2 of 1,000 runs"));
+    summary.add_run(&failed());
+    assert!(by_scenario::render(&summary, &Style::default()).starts_with("FAIL  2 of 1,000 runs"));
 }
 
 #[test]

@@ -13,6 +13,7 @@ pub mod activity;
 #[warn(missing_docs)]
 pub mod apache_build;
 pub mod application;
+pub mod batch;
 #[warn(missing_docs)]
 pub mod change;
 #[warn(missing_docs)]

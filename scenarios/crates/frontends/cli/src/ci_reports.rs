@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
-use render::sweep::SweepSummary;
+use render::sweep;
+use report::batch::Batch;
 
 use crate::error::OutputError;
 use crate::output::{Kind, OutputTarget, Outputs};
@@ -54,12 +55,12 @@ pub struct CiReports {
 }
 
 impl CiReports {
-    pub fn write(&self, summary: &SweepSummary) -> Result<(), OutputError> {
+    pub fn write(&self, batch: &Batch) -> Result<(), OutputError> {
         if let Some(junit) = &self.junit {
-            junit.write(summary.junit())?;
+            junit.write(sweep::junit(batch))?;
         }
         if let Some(markdown) = &self.markdown {
-            markdown.write(summary.markdown())?;
+            markdown.write(sweep::markdown(batch))?;
         }
         Ok(())
     }

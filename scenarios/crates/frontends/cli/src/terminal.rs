@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anstream::AutoStream;
 use anstream::stream::RawStream;
 use clap::ColorChoice;
+use report::batch::Batch;
 use report::run::Verdict;
 use report::style::Style;
 
@@ -43,6 +44,12 @@ impl From<Verdict> for Exit {
             Verdict::Fail => Self::Fail,
             Verdict::Inconclusive => Self::Inconclusive,
         }
+    }
+}
+
+impl From<&Batch> for Exit {
+    fn from(batch: &Batch) -> Self {
+        if batch.has_divergence() { Self::NotDeterministic } else { batch.verdict().into() }
     }
 }
 

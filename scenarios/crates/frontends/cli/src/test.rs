@@ -8,8 +8,7 @@ use clap::{Arg, Args, ValueHint};
 use cluster::Cluster;
 use cluster::shell::{self, quote};
 use explore::search::{self, Cancellation, SearchOptions};
-use render::search::{PointOutcome, Search};
-use render::sweep::{SweepSummary, SweptFailure, SweptRun};
+use render::search::Search;
 use report::run::Verdict;
 use report::run_data;
 use scenario::application::{Application, ApplicationOverrides};
@@ -542,7 +541,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, CommandError> {
         terminal::print(&found.render(args.verbose, &terminal::stdout_style()));
     }
     write_files(args, &scenario, &cluster, files, &mut found)?;
-    Ok(signal_exit.get().copied().unwrap_or(found.verdict.into()))
+    Ok(signal_exit.get().copied().unwrap_or(Exit::from(&found.batch())))
 }
 
 fn write_files(
@@ -554,7 +553,7 @@ fn write_files(
 ) -> Result<(), OutputError> {
     let run = &mut found.run;
     let is_finding =
-        run.verdict == Verdict::Fail || run.verdict != Verdict::Pass && found.point.is_some();
+        run.verdict == Verdict::Fail || !run.verdict.is_pass() && found.point.is_some();
     if is_finding && files.save.is_none() {
         files.save = Some(files.default_failure_file(&run.scenario)?);
     }
@@ -582,33 +581,5 @@ fn write_files(
     if let Some(html) = &files.html {
         html.write(render::html::page(run).expect("a search records its runs"))?;
     }
-    files.reports.write(&summarise(found))
-}
-
-/// For the CI reports: the run that determined the verdict, and one run per point that passed.
-fn summarise(found: &Search) -> SweepSummary {
-    let mut deciding = SweptRun { verdict: found.verdict, ..SweptRun::from(&found.run) };
-    // The summary derives its verdict from failures, so they must match the search's verdict.
-    if found.verdict != found.run.verdict {
-        deciding.failures.clear();
-        if found.verdict != Verdict::Pass {
-            let key = "fault search".to_owned();
-            let failure = SweptFailure::new(found.verdict, "search", key, found.headline.clone());
-            deciding.failures.push(failure);
-        }
-    }
-
-    let mut summary = SweepSummary::default();
-    summary.add(&deciding);
-    for point in &found.points {
-        if matches!(point.outcome, PointOutcome::Passed | PointOutcome::PassedAfterCrash) {
-            summary.add(&SweptRun {
-                verdict: Verdict::Pass,
-                failures: Vec::new(),
-                known: Vec::new(),
-                ..deciding.clone()
-            });
-        }
-    }
-    summary
+    files.reports.write(&found.batch())
 }

@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::time::Duration;
 
+use report::batch::Batch;
 use report::run::{Run, Verdict};
 use runner::on_new_thread;
 
@@ -28,7 +29,7 @@ impl Scenario {
     #[track_caller]
     pub fn holds(&self) -> Result<PassedRuns, ScenarioFailure> {
         self.for_each_seed(&|case| match case.run() {
-            run if run.verdict == Verdict::Pass => Ok(run),
+            run if run.verdict.is_pass() => Ok(run),
             run => Err(ScenarioFailure::of_run(case, run)),
         })
     }
@@ -104,9 +105,13 @@ impl Scenario {
     #[track_caller]
     fn for_each_seed(&self, execute: Execute<'_>) -> Result<PassedRuns, ScenarioFailure> {
         let cluster = self.cluster()?;
+        let seeds = seeds_to_run(&self.seeds)?;
+        let is_replay =
+            seeds.start() == seeds.end() && (is_replay() || self.scenario.seed.is_some());
+        let mut batch = Batch::new(is_replay);
         let mut runs = Vec::new();
         let mut unfaulted = 0;
-        for seed in seeds_to_run(&self.seeds)? {
+        for seed in seeds {
             let case = self.test_case(&cluster, seed)?;
             let is_sampled = runs.len() < REPEATED_SEEDS || runs.len() % REPEAT_INTERVAL == 0;
             let (result, finished_at) = on_new_thread(|| {
@@ -121,45 +126,48 @@ impl Scenario {
             if case.is_chaos && finished_at.is_some_and(|at| !has_fault_before(at, &run)) {
                 unfaulted += 1;
             }
+            batch.add_run(&run);
             runs.push(run);
         }
-        // One replayed seed cannot be expected to cover everything.
-        if runs.len() > 1 || !is_replay() && self.scenario.seed.is_none() {
-            self.check_coverage(&runs, unfaulted)?;
-        } else if !self.scenario.expect.sometimes.is_empty() {
+
+        if is_replay && !self.scenario.expect.sometimes.is_empty() {
             warn("`sometimes` is not checked when one seed is replayed");
         }
-        Ok(PassedRuns(runs))
-    }
-
-    /// `unfaulted` is the number of runs whose guest clients finished before the first fault.
-    fn check_coverage(&self, runs: &[Run], unfaulted: usize) -> Result<(), ScenarioFailure> {
-        let name = &self.scenario.name;
-        let count = runs.len();
-        let seeds = format!("seeds {} to {}", runs[0].seed, runs[count - 1].seed);
-        if unfaulted * 4 > count * 3 {
-            let text = format!(
-                "INCONCLUSIVE  {name}  {seeds}\nIn {unfaulted} of {count} runs, the guest clients \
-                 finished before the first fault.\nRandom faults occur in the first half of the \
-                 `duration`, so keep a client busy for that long.\n"
+        if !is_replay && unfaulted * 4 > runs.len() * 3 {
+            let message = format!(
+                "In {unfaulted} of {} runs, the guest clients finished before the first fault.",
+                runs.len()
             );
-            return Err(ScenarioFailure::new(FailureKind::WorkloadNotFaulted, text));
+            batch.add_result_of_all_runs("workload", Verdict::Inconclusive, message);
         }
-        for point in &self.scenario.expect.sometimes {
-            if !runs.iter().any(|run| run.coverage_points.contains(point)) {
-                let text = format!(
-                    "INCONCLUSIVE  {name}  {seeds}\nNo run reached the coverage point `{point}`, \
-                     as `sometimes` requires.\nTry more seeds ({SEEDS_VARIABLE}=1..500), or fix \
-                     the scenario.\n"
-                );
-                return Err(ScenarioFailure::new(
-                    FailureKind::PointNotReached(point.clone()),
-                    text,
-                ));
-            }
+        if batch.verdict().is_pass() {
+            Ok(PassedRuns(runs))
+        } else {
+            Err(failure_of_all_runs(&batch))
         }
-        Ok(())
     }
+}
+
+/// The failure of a batch whose runs have all passed.
+fn failure_of_all_runs(batch: &Batch) -> ScenarioFailure {
+    let scenario = &batch.scenarios()[0];
+    let (first, last) = scenario.seeds;
+    let (kind, help) = match scenario.unreached_points().next() {
+        Some(point) => (
+            FailureKind::PointNotReached(point.to_owned()),
+            format!("Try more seeds ({SEEDS_VARIABLE}=1..500), or fix the scenario."),
+        ),
+        None => (
+            FailureKind::WorkloadNotFaulted,
+            "Random faults occur in the first half of the `duration`, so keep a client busy for \
+             that long."
+                .to_owned(),
+        ),
+    };
+    let mut text =
+        format!("{}  {}  seeds {first} to {last}\n", batch.verdict().word(), scenario.name);
+    text.extend(batch.results_of_all_runs().iter().map(|result| format!("{}\n", result.message)));
+    ScenarioFailure::new(kind, text + &help + "\n")
 }
 
 /// Executes a case on this thread and on a new one, and fails unless the runs are the same.

@@ -17,6 +17,7 @@ pub use process::Cancellation;
 use process::ProcessCache;
 use render::search::{PointOutcome, Search, TriedPoint};
 use report::application::{ApplicationReport, ClientProfile};
+use report::batch::SweptRun;
 use report::run::{InconclusiveKind, InconclusiveReason, Run, Verdict};
 use runner::{ApplicationOptions, Case, Engine, RunObserver};
 use scenario::application::Application;
@@ -298,7 +299,7 @@ impl Searcher<'_> {
             first = self.run_first(false);
         }
         if !first.has_worked() || !is_search {
-            return self.finish(first, Vec::new());
+            return self.finish(first);
         }
 
         // On the real clock, a run mostly waits. The CPU load of the baseline tells how many runs
@@ -315,14 +316,14 @@ impl Searcher<'_> {
         // A failure can only be attributed to a fault if the baseline passes repeatably.
         let (second, with_two_instances) = self.repeat(&first);
         if was_cancelled(&second.run) {
-            return self.finish(second, Vec::new());
+            return self.finish(second);
         }
         if !second.has_worked() {
             let note = "the first fault-free run passed, but the second did not. If the \
                  application keeps state, store it in REHEARSAL_STATE or provide a `reset` \
                  command";
             self.notes.push(note.to_owned());
-            return self.finish(second, Vec::new());
+            return self.finish(second);
         }
         if !self.application.process.has_real_clock
             && first.run.fingerprint != second.run.fingerprint
@@ -334,7 +335,7 @@ impl Searcher<'_> {
 
         let mut has_rebalances = !first.report().client.groups.is_empty();
         match with_two_instances {
-            Some(trial) if was_cancelled(&trial.run) => return self.finish(trial, Vec::new()),
+            Some(trial) if was_cancelled(&trial.run) => return self.finish(trial),
             Some(trial) if trial.has_conflict(&first) => {
                 has_rebalances = false;
                 let note = "rebalances were not tested, because two instances cannot run at the \
@@ -344,7 +345,7 @@ impl Searcher<'_> {
             }
             Some(trial) if !trial.has_worked() => {
                 self.notes.push("this run had two instances of the application".to_owned());
-                return self.finish(trial, Vec::new());
+                return self.finish(trial);
             }
             _ => {}
         }
@@ -517,18 +518,33 @@ impl Searcher<'_> {
         trial
     }
 
-    fn finish(mut self, trial: Trial, points: Vec<TriedPoint>) -> Search {
+    /// Ends the search before any injection point was tried.
+    fn finish(self, trial: Trial) -> Search {
+        self.finish_with(trial, Vec::new(), Vec::new(), Vec::new())
+    }
+
+    /// `passed` are the runs of the points that passed, and `gaps` what no point has tested.
+    fn finish_with(
+        mut self,
+        trial: Trial,
+        points: Vec<TriedPoint>,
+        passed: Vec<SweptRun>,
+        mut gaps: Vec<String>,
+    ) -> Search {
         let trial = self.confirm(trial);
         let application = &self.application;
         let name = &application.name;
 
-        let mut verdict = trial.run.verdict;
         let left = points.iter().filter(|point| point.outcome == PointOutcome::NotTried).count();
         let headline = if let Some(problem) = trial.first_problem() {
+            gaps.clear();
             problem.clone()
         } else if left > 0 {
-            verdict = Verdict::Inconclusive;
-            format!("no failures, but {left} injection points were not tested")
+            gaps = vec![format!("no failures, but {left} injection points were not tested")];
+            gaps[0].clone()
+        } else if let Some((first, others)) = gaps.split_first() {
+            self.notes.extend_from_slice(others);
+            first.clone()
         } else {
             let once =
                 if application.results.is_exactly_once { "exactly once" } else { "at least once" };
@@ -541,12 +557,12 @@ impl Searcher<'_> {
             format!("{name} met its guarantee{scope}: {once}{order}")
         };
 
-        if verdict == Verdict::Pass {
+        if trial.run.verdict.is_pass() && left == 0 {
             self.note_limits_of_pass(&trial.report().client, !points.is_empty());
         }
 
         let mut search =
-            Search::new(verdict, headline, trial.run, record::saved_text(&trial.scenario));
+            Search::new(headline, trial.run, record::saved_text(&trial.scenario), passed, gaps);
         if self.shortcuts.processes.is_some_and(|cache| cache.is_disabled()) {
             let note =
                 "the application did not repeat its steps exactly, so snapshots were disabled";

@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
 use render::search::{PointOutcome, Search, TriedPoint};
+use report::batch::SweptRun;
 use report::run::Verdict;
 use scenario::Scenario;
 
@@ -28,6 +29,7 @@ impl Searcher<'_> {
         let application = self.application.clone();
         let mut follow_ups = FollowUps::new(&application, first.report());
         let mut tried = Vec::new();
+        let mut passed = Vec::new();
         let mut done = 0;
         let mut worst = first.clone();
         let mut worst_title = None;
@@ -53,6 +55,7 @@ impl Searcher<'_> {
                 self.add_note(&point, outcome, &trial);
                 match outcome {
                     PointOutcome::Passed | PointOutcome::PassedAfterCrash => {
+                        passed.push(SweptRun::from(&trial.run));
                         let scenario =
                             Scenario { seed: None, fingerprint: None, ..trial.scenario.clone() };
                         next.extend(follow_ups.after(&point, &scenario, trial.report()));
@@ -76,16 +79,9 @@ impl Searcher<'_> {
                  fault were not faulted";
             self.notes.push(note.to_owned());
         }
-        let mut gaps = follow_ups.gaps(self.options.skip).into_iter();
-        let mut search = self.finish(worst, tried);
+        let gaps = follow_ups.gaps(self.options.skip);
+        let mut search = self.finish_with(worst, tried, passed, gaps);
         search.point = worst_title;
-        if search.verdict == Verdict::Pass
-            && let Some(gap) = gaps.next()
-        {
-            search.verdict = Verdict::Inconclusive;
-            search.headline = gap;
-            search.notes.extend(gaps);
-        }
         search
     }
 

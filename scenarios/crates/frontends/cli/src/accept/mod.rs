@@ -7,7 +7,8 @@ use std::ops::RangeInclusive;
 
 use clap::{Args, ValueHint};
 use explore::parallel::in_parallel;
-use report::run::{Run, Verdict};
+use report::batch::{Batch, FailureGroup};
+use report::run::Run;
 use report::style::Paint;
 use toml_edit::InlineTable;
 
@@ -91,18 +92,13 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, CommandError> {
         return Ok(Exit::Fail);
     }
 
-    if report_inconclusive(&runs) {
-        return Ok(Exit::Inconclusive);
-    }
-
     let entries = expectations::expectations_for(&loaded.scenario, &runs);
     if entries.is_empty() {
+        if let Some(exit) = report_unless_passed(&runs) {
+            return Ok(exit);
+        }
         print_result(args, &entries, "nothing to add: all outages are already expected\n");
-        return Ok(if runs.iter().all(|run| run.violations.is_empty()) {
-            Exit::Pass
-        } else {
-            Exit::Fail
-        });
+        return Ok(Exit::Pass);
     }
 
     let mut text = editor::add_expected_outages(&source, &entries);
@@ -114,21 +110,12 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, CommandError> {
         show_change(&source, &text);
     }
 
-    // The file is written only if the edited scenario has no violation on the same seeds.
+    // The file is written only if the edited scenario passes with the same seeds.
     let mut scenario = scenario::parse(&text, file)?;
     args.target.hosts.apply(&mut scenario)?;
     let changed = LoadedScenario { scenario, ..loaded };
-    let runs = run_seeds(&changed, &seeds);
-    if let Some(violation) = runs.iter().flat_map(|run| &run.violations).next() {
-        diagnostics::print_message(
-            &format!("the updated scenario still fails: {}", violation.message),
-            None,
-        );
-        return Ok(Exit::Fail);
-    }
-
-    if report_inconclusive(&runs) {
-        return Ok(Exit::Inconclusive);
+    if let Some(exit) = report_unless_passed(&run_seeds(&changed, &seeds)) {
+        return Ok(exit);
     }
 
     if !args.dry_run {
@@ -177,16 +164,15 @@ fn report_other_failure(runs: &[Run]) -> bool {
     false
 }
 
-/// Prints why the first inconclusive run is so. Returns `true` if there is one.
-fn report_inconclusive(runs: &[Run]) -> bool {
-    let Some(run) = runs.iter().find(|run| run.verdict == Verdict::Inconclusive) else {
-        return false;
-    };
-    let reasons =
-        Vec::from_iter(run.inconclusive_reasons.iter().map(|reason| reason.message.as_str()));
-    let message = format!("seed {} is inconclusive: {}", run.seed, reasons.join("; "));
-    diagnostics::print_message(&message, None);
-    true
+/// If the runs together do not pass, prints the most important reason and returns the exit code.
+fn report_unless_passed(runs: &[Run]) -> Option<Exit> {
+    let mut batch = Batch::new(runs.len() == 1);
+    runs.iter().for_each(|run| batch.add_run(run));
+    let FailureGroup { failure, runs } = batch.failures().into_iter().next()?;
+    let seed = runs.simplest.map(|run| format!(" with seed {}", run.seed)).unwrap_or_default();
+    let message = format!("the result is {}{seed}: {}", batch.verdict().word(), failure.message);
+    diagnostics::print_message(&message, Some("the file was not changed"));
+    Some(Exit::from(&batch))
 }
 
 /// Prints the added lines with their line numbers.

@@ -17,7 +17,7 @@ use scenario::kafka_variant::KafkaVariant;
 
 pub use args::RunArgs;
 pub use reproduce::{rerun_command, shrink_command};
-pub use worker::{RejectedScenario, thread_cpu_micros};
+pub use worker::{RejectedScenario, thread_cpu_micros, with_replay};
 
 use crate::driver::{self, Driver, DriverEvent, DriverOptions, RunId};
 use crate::error::{CommandError, OutputError};

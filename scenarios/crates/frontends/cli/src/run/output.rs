@@ -8,8 +8,9 @@ use std::sync::atomic::Ordering;
 use indicatif::ProgressBar;
 use monitoring::FaultCase;
 use render::kafka_variants::VariantTable;
-use render::sweep::SweepSummary;
+use render::sweep::{self, by_scenario};
 use render::{html, text};
+use report::batch::Batch;
 use report::run::{InconclusiveKind, Run, Verdict};
 use report::run_data;
 use report::style::{Paint, Style};
@@ -26,12 +27,11 @@ pub struct RunOutput {
     jobs: Arc<Jobs>,
     style: Style,
     /// The totals for all runs.
-    summary: SweepSummary,
+    batch: Batch,
     /// With `--quiet`: the totals for the current scenario, which are not printed yet.
-    scenario_summary: SweepSummary,
+    scenario_batch: Batch,
     /// With several Kafka versions: each scenario's name and comparison table.
     tables: Vec<(String, VariantTable)>,
-    is_nondeterministic: bool,
     has_printed_result: bool,
     errors: Vec<CommandError>,
     /// Progress is measured in simulated time, because the runs of one command can differ greatly
@@ -56,21 +56,19 @@ impl RunOutput {
             progress::start(Some(total), "starting")
         };
 
-        let mut summary = SweepSummary::default();
+        let mut batch = Batch::new(jobs.args.seeds_per_scenario() == 1);
         let mut errors = Vec::new();
         for RejectedScenario { loaded, reason } in &jobs.rejected {
-            summary.add_skipped(loaded.title(), reason.message.clone());
-            summary.set_incomplete("not every scenario could be run".to_owned());
+            batch.add_rejected(loaded.title(), reason.message.clone());
             errors.push(CommandError::from(vec![reason.clone()]));
         }
 
         Self {
             jobs: Arc::clone(jobs),
             style,
-            summary,
-            scenario_summary: SweepSummary::default(),
+            batch,
+            scenario_batch: Batch::default(),
             tables: Vec::new(),
-            is_nondeterministic: false,
             has_printed_result: false,
             errors,
             progress,
@@ -83,8 +81,8 @@ impl RunOutput {
             self.progress.set_message("re-running to find causes and mitigations");
         } else {
             let planned = Some(self.jobs.args.total_runs());
-            let failed = self.summary.count(Verdict::Fail);
-            self.progress.set_message(driver::progress_text(self.summary.runs(), planned, failed));
+            let failed = self.batch.count(Verdict::Fail);
+            self.progress.set_message(driver::progress_text(self.batch.runs(), planned, failed));
         }
         self.progress.set_position(self.jobs.simulated_ms.load(Ordering::Relaxed));
     }
@@ -137,39 +135,22 @@ impl RunOutput {
             let report =
                 args.monitoring.test_alerts(rules, cluster, &[case], vec![], vec![], args.json);
             match report.map(|report| report.gate) {
-                Ok(Some(gate)) if gate.verdict != Verdict::Pass => {
-                    self.summary.add_result_of_all_runs("must-alert", gate.verdict, gate.reason);
+                Ok(Some(gate)) => {
+                    self.batch.add_result_of_all_runs("must-alert", gate.verdict, gate.reason);
                 }
-                Ok(_) => {}
+                Ok(None) => {}
                 Err(error) => self.errors.push(error),
             }
         }
     }
 
     fn print_run(&mut self, finished: &FinishedRun) -> bool {
-        let FinishedRun { run, sometimes_points, second_fingerprint, saved_fingerprint, .. } =
-            finished;
-        if let Some(second) = second_fingerprint
-            && *second != run.fingerprint
-        {
-            self.is_nondeterministic = true;
-            let Run { scenario, seed, fingerprint, reproduce, .. } = run;
-            let message = format!(
-                "{scenario} with seed {seed} is not deterministic: two runs produced the \
-                 fingerprints {fingerprint} and {second}"
-            );
-            let help = format!("{reproduce} --twice");
-            self.progress.suspend(|| diagnostics::print_message(&message, Some(&help)));
-        }
+        let FinishedRun { run, saved_fingerprint, .. } = finished;
         if let Some(saved) = saved_fingerprint {
             self.compare_with_saved(run, saved);
         }
 
-        self.summary.add_run(run, sometimes_points);
-        for setting in run.not_simulated.iter().filter(|feature| feature.is_setting()) {
-            self.summary.add_not_simulated(setting.clone());
-        }
-
+        self.batch.add_run(run);
         let args = &self.jobs.args;
         if args.compares_variants() {
             if self.tables.last().is_none_or(|(name, _)| *name != run.scenario) {
@@ -186,7 +167,7 @@ impl RunOutput {
         } else if args.quiet && args.seeds_per_scenario() == 1 {
             print_line(run, &text::one_line(run, &self.style))
         } else if args.quiet {
-            self.scenario_summary.add_run(run, sometimes_points);
+            self.scenario_batch.add_run(run);
             if run.seed == *args.seeds().end() { self.print_scenario() } else { true }
         } else if args.total_runs() == 1 {
             self.clear();
@@ -212,7 +193,6 @@ impl RunOutput {
         let text = if fingerprint == saved {
             format!("{scenario} matches the saved run (fingerprint {saved})\n")
         } else {
-            self.is_nondeterministic |= self.jobs.args.twice;
             let warning = terminal::stderr_style().paint(Paint::Warning, "warning:");
             format!(
                 "{warning} {scenario} does not match the saved run: its fingerprint is \
@@ -227,10 +207,10 @@ impl RunOutput {
     /// Marks the results as incomplete because the command was interrupted.
     pub fn interrupted(&mut self) {
         let total = self.jobs.args.total_runs();
-        self.summary.interrupted(total);
+        self.batch.interrupted(total);
         if self.jobs.args.compares_variants() {
             let verdict = self.style.paint(Paint::Warning, "INTERRUPTED");
-            let runs = self.summary.runs();
+            let runs = self.batch.runs();
             terminal::print(&format!("{verdict}  these results cover {runs} of {total} runs\n\n"));
         }
     }
@@ -244,7 +224,10 @@ impl RunOutput {
     pub fn finish(&mut self) -> Exit {
         let args = &self.jobs.args;
         for SkippedVariant { scenario, kafka_variant, reason } in &self.jobs.skipped {
-            self.summary.add_skipped(format!("{scenario} on {kafka_variant}"), reason.clone());
+            self.batch
+                .totals
+                .skipped
+                .push((format!("{scenario} on {kafka_variant}"), reason.clone()));
             if args.json {
                 let kafka_variant = kafka_variant.to_string();
                 let line = serde_json::json!({
@@ -268,19 +251,21 @@ impl RunOutput {
                 .iter()
                 .map(|(name, table)| table.render(&format!("{name}  {seeds}"), &self.style));
             terminal::print(&tables.collect::<Vec<_>>().join("\n"));
-            self.summary.reproduce_commands().iter().for_each(|command| print_command(command));
-            self.print_unreached_points();
-        } else if args.json || args.quiet && args.seeds_per_scenario() == 1 {
-            self.print_unreached_points();
+            by_scenario::reproduce_commands(&self.batch)
+                .iter()
+                .for_each(|command| print_command(command));
+            self.print_results_of_all_runs();
+        } else if args.json {
+            self.print_json_batch();
         } else if args.quiet {
             self.print_scenario();
         } else if args.total_runs() > 1 {
-            terminal::print(&self.summary.render_by_scenario(&self.style));
+            terminal::print(&by_scenario::render(&self.batch, &self.style));
             if !self.progress.is_hidden() {
                 let seconds = self.progress.elapsed().as_secs_f64();
-                let cpu = self.summary.cpu_seconds();
+                let cpu = self.batch.totals.cpu_seconds;
                 let cost = format!("{seconds:.2} s, {cpu:.2} s of CPU time");
-                terminal::print_to_stderr(&format!("{} runs in {cost}\n", self.summary.runs()));
+                terminal::print_to_stderr(&format!("{} runs in {cost}\n", self.batch.runs()));
             }
         }
 
@@ -290,8 +275,10 @@ impl RunOutput {
             }
         }
 
-        self.summary.check_coverage(&[]);
-        if let Err(error) = self.jobs.files.reports.write(&self.summary) {
+        if !self.errors.is_empty() {
+            self.batch.set_incomplete("the command ended with an error".to_owned());
+        }
+        if let Err(error) = self.jobs.files.reports.write(&self.batch) {
             self.errors.push(error.into());
         }
 
@@ -299,27 +286,31 @@ impl RunOutput {
             self.errors.iter().for_each(diagnostics::print_error);
             return Exit::Unusable;
         }
-        if self.is_nondeterministic {
-            Exit::NotDeterministic
-        } else {
-            self.summary.verdict().into()
-        }
+        Exit::from(&self.batch)
     }
 
     /// Explains the exit code where the output shows only the verdicts of single runs.
-    fn print_unreached_points(&self) {
-        for message in self.summary.unreached_points() {
-            terminal::print_to_stderr(&format!("{message}\n"));
+    fn print_results_of_all_runs(&self) {
+        for result in self.batch.results_of_all_runs() {
+            let verdict = self.style.paint(result.verdict().paint(), result.verdict().word());
+            terminal::print(&self.style.wrap_after(&format!("{verdict}  "), &result.message));
+        }
+    }
+
+    /// Adds an object for all runs together, unless the objects of the runs say everything.
+    fn print_json_batch(&self) {
+        if !self.batch.results_of_all_runs().is_empty() || self.batch.why_incomplete().is_some() {
+            terminal::print_json(ObjectType::Sweep, &sweep::to_json(&self.batch));
         }
     }
 
     /// Prints the runs of one scenario as one line, if there are any. Returns `false` if the output
     /// is closed.
     fn print_scenario(&mut self) -> bool {
-        let summary = std::mem::take(&mut self.scenario_summary);
-        let lines = summary.scenario_lines(&self.style);
+        let batch = std::mem::take(&mut self.scenario_batch);
+        let lines = by_scenario::lines(&batch, &self.style);
         let is_open = lines.iter().all(|line| terminal::print(&format!("{line}\n")));
-        summary.reproduce_commands().iter().for_each(|command| print_command(command));
+        by_scenario::reproduce_commands(&batch).iter().for_each(|command| print_command(command));
         is_open
     }
 }
@@ -327,7 +318,7 @@ impl RunOutput {
 /// Prints a run. If it did not pass, prints the command that reproduces it to stderr.
 fn print_line(run: &Run, line: &str) -> bool {
     let is_open = terminal::print(&format!("{line}\n"));
-    if run.verdict != Verdict::Pass {
+    if !run.verdict.is_pass() {
         print_command(&run.reproduce);
     }
     is_open

@@ -8,8 +8,10 @@ use explore::diagnosis;
 use logging::Logger;
 use machine::Instant;
 use monitoring::Rules;
-use render::text;
-use report::run::{Expectation, ExpectationKind, ExpectationStatus, Run, Statistics, Verdict};
+use render::{compare, text};
+use report::run::{
+    Expectation, ExpectationKind, ExpectationStatus, InconclusiveKind, Run, Statistics, Verdict,
+};
 use report::run_data;
 use report::verdict::Finding;
 use runner::{Case, RunObserver, ScrapeOptions};
@@ -72,10 +74,6 @@ pub struct RejectedScenario {
 /// A finished run, with the data needed to print it.
 pub struct FinishedRun {
     pub run: Run,
-    /// Coverage points that at least one run of the scenario must reach.
-    pub sometimes_points: Vec<String>,
-    /// With `--twice`: the fingerprint of the second run.
-    pub second_fingerprint: Option<String>,
     /// The recorded fingerprint, if the scenario is a saved run and no option alters it.
     pub saved_fingerprint: Option<String>,
     /// With `--save`: the scenario file that replays the run.
@@ -130,13 +128,12 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
     // The progress bar expects the full duration, even if the run has ended early.
     advance(scenario.duration.value.as_millis());
 
-    let mut second_fingerprint = None;
+    if args.twice {
+        run = with_replay(run, &case);
+    }
     let mut saved_fingerprint = None;
     // The point at which a run reaches the memory limit is not determined by its seed.
     if !run.has_exceeded_memory() {
-        if args.twice {
-            second_fingerprint = Some(case.run().fingerprint);
-        }
         if is_as_saved(args, loaded, seed) {
             saved_fingerprint = loaded.scenario.fingerprint.clone();
         }
@@ -158,7 +155,6 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
         run.confirm = Some(reproduce::rerun_command(&loaded.path, seed, args.chaos, &cold));
     }
 
-    let sometimes_points = plan.expectations.sometimes.clone();
     if args.total_runs() == 1 {
         run = with_coverage(run);
     }
@@ -188,15 +184,18 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
         metrics = Some(monitoring::time_series(scraped, &exporter));
     }
 
-    FinishedRun {
-        run,
-        sometimes_points,
-        second_fingerprint,
-        saved_fingerprint,
-        record,
-        trace,
-        metrics,
+    FinishedRun { run, saved_fingerprint, record, trace, metrics }
+}
+
+/// Runs the case again. If the two runs differ, the result says where, and cannot pass.
+pub fn with_replay(run: Run, case: &Case<'_>) -> Run {
+    // The point at which a run reaches the memory limit is not determined by its seed.
+    if run.has_exceeded_memory() {
+        return run;
     }
+    let Some(difference) = compare::first_difference(&run, &case.run()) else { return run };
+    let message = format!("two runs with seed {} differ: {difference}", run.seed);
+    run.with_finding(Finding::Inconclusive(InconclusiveKind::NotDeterministic.with(message)))
 }
 
 /// Whether this is the run that the scenario file has recorded, with no option that alters it.

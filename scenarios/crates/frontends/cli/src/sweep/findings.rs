@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use explore::shrink::Preserve;
-use render::sweep::{SweepSummary, SweptRun};
+use report::batch::{Batch, SweptRun};
 use report::style::{escape_control_chars, pluralize};
 use scenario::{Scenario, plan, record};
 
@@ -32,7 +32,7 @@ struct Finding {
     seed: u64,
     /// The file name, without its extension.
     name: String,
-    /// Unlike the summary, this also counts the runs in which another violation came first.
+    /// Unlike the batch, this also counts the runs in which another violation came first.
     runs: u64,
 }
 
@@ -42,11 +42,11 @@ impl<'a> Findings<'a> {
     }
 
     /// Counts the violations of a run that the baseline does not accept, and saves the new ones.
-    pub fn add(&mut self, run: &SweptRun, summary: &SweepSummary) {
+    pub fn add(&mut self, run: &SweptRun, batch: &Batch) {
         if self.sweep.findings_directory.is_none() {
             return;
         }
-        for id in summary.unaccepted_ids(run) {
+        for id in batch.unaccepted_ids(run) {
             if let Some(finding) = self.found.get_mut(id) {
                 finding.runs += 1;
                 continue;

@@ -20,7 +20,7 @@ use async_nats::jetstream::{self, AckKind, Context};
 use explore::parallel::STACK_SIZE;
 use futures_util::StreamExt;
 use indicatif::ProgressBar;
-use render::sweep::SweptRun;
+use report::batch::SweptRun;
 use tokio::task::JoinSet;
 
 use super::jobs::Sweep;
@@ -34,9 +34,6 @@ const ACK_WAIT: Duration = Duration::from_secs(30);
 const DUPLICATE_WINDOW: Duration = Duration::from_secs(7 * 24 * 3600);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A run and, if it was not deterministic, how its replay differed.
-type RunResult = (SweptRun, Option<String>);
-
 type Result<T> = std::result::Result<T, async_nats::Error>;
 
 /// Processes jobs until the fleet has completed all runs, and returns the results from all workers.
@@ -44,7 +41,7 @@ pub fn run(
     server: &str,
     sweep: Arc<Sweep>,
     progress: &ProgressBar,
-) -> std::result::Result<Vec<RunResult>, CommandError> {
+) -> std::result::Result<Vec<SweptRun>, CommandError> {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     let runtime = runtime.enable_all().thread_stack_size(STACK_SIZE).build();
     let runtime = runtime.expect("the OS has resources for a Tokio runtime");
@@ -53,7 +50,7 @@ pub fn run(
         .map_err(|error| CommandError::Nats { server: server.to_owned(), cause: error.to_string() })
 }
 
-async fn work(server: &str, sweep: Arc<Sweep>, progress: &ProgressBar) -> Result<Vec<RunResult>> {
+async fn work(server: &str, sweep: Arc<Sweep>, progress: &ProgressBar) -> Result<Vec<SweptRun>> {
     let context = jetstream::new(async_nats::connect(server).await?);
     let digest = sweep.digest();
     let jobs = format!("rehearsal-{digest}-jobs");
@@ -151,7 +148,7 @@ async fn take_jobs(
     }
 }
 
-async fn read_results(log: &Stream, count: usize) -> Result<Vec<RunResult>> {
+async fn read_results(log: &Stream, count: usize) -> Result<Vec<SweptRun>> {
     let deliver_policy = DeliverPolicy::All;
     let config = pull::OrderedConfig { deliver_policy, ..pull::OrderedConfig::default() };
     let mut messages = log.create_consumer(config).await?.messages().await?;

@@ -5,10 +5,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use render::compare;
-use render::sweep::{SweptFailure, SweptRun};
-use report::run::Run;
-use report::run::Verdict;
+use report::batch::SweptRun;
 use runner::RunObserver;
 
 use super::SweepArgs;
@@ -16,10 +13,9 @@ use crate::driver::RunId;
 use crate::error::CommandError;
 use crate::load::{LoadedScenario, TargetArgs, has_cluster_extension};
 use crate::run::{
-    RejectedScenario, rerun_command, select_engines, shrink_command, thread_cpu_micros,
+    RejectedScenario, rerun_command, select_engines, shrink_command, thread_cpu_micros, with_replay,
 };
 use crate::shrink::ShrinkBudget;
-use crate::terminal;
 
 /// Seeds that are multiples of this number run twice, to verify that the simulator is
 /// deterministic.
@@ -118,9 +114,8 @@ impl Sweep {
         format!("{:?} {}{apache}", self.seeds, titles.join(", "))
     }
 
-    /// Executes one run. If the run was replayed and differed, the second value describes the
-    /// difference.
-    pub fn run(&self, index: usize, seed: u64) -> (SweptRun, Option<String>) {
+    /// Executes one run. Some seeds run twice, to verify that they repeat.
+    pub fn run(&self, index: usize, seed: u64) -> SweptRun {
         let loaded = &self.scenarios[index];
         let scenario = loaded.fixed_at(seed);
 
@@ -136,24 +131,10 @@ impl Sweep {
         run.shrink = Some(shrink_command(&loaded.path, seed, true, &target));
         run.kafka_variant = loaded.kafka_variant.map(|kafka_variant| kafka_variant.to_string());
 
-        // The point at which a run reaches the memory limit is not determined by its seed.
-        let is_replayed =
-            seed.is_multiple_of(DETERMINISM_CHECK_INTERVAL) && !run.has_exceeded_memory();
-        let difference = if is_replayed { describe_difference(&run, &case.run()) } else { None };
-
-        let mut swept = SweptRun::from(&run);
-        // The database keeps this, so that a resumed or merged sweep cannot pass either.
-        if let Some(text) = &difference {
-            let name = "not-deterministic";
-            swept.verdict = swept.verdict.max(Verdict::Inconclusive);
-            swept.failures.push(SweptFailure::new(
-                Verdict::Inconclusive,
-                name,
-                name.to_owned(),
-                text.clone(),
-            ));
+        if seed.is_multiple_of(DETERMINISM_CHECK_INTERVAL) {
+            run = with_replay(run, &case);
         }
-        (swept, difference)
+        SweptRun::from(&run)
     }
 
     /// A hash of all inputs that determine the runs, so that a fleet never mixes two sweeps.
@@ -179,11 +160,6 @@ pub fn digest(loaded: &LoadedScenario) -> String {
 
 fn hash(text: &str) -> String {
     format!("{:016x}", twox_hash::XxHash3_64::oneshot(text.as_bytes()))
-}
-
-fn describe_difference(run: &Run, replay: &Run) -> Option<String> {
-    let difference = compare::first_difference(run, replay, &terminal::stderr_style())?;
-    Some(format!("two runs with seed {} differ. {difference}", run.seed))
 }
 
 /// Loads each scenario separately. All other files together define one cluster.
@@ -219,7 +195,7 @@ fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>),
         }
     }
 
-    // The summary and the database identify a scenario by its title.
+    // The batch and the database identify a scenario by its title.
     for (index, candidate) in loaded.iter().enumerate() {
         if loaded[..index].iter().any(|other| other.title() == candidate.title()) {
             let message = format!("two scenarios are named `{}`", candidate.scenario.name.value);

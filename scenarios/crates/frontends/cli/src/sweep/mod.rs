@@ -14,13 +14,13 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, ValueHint};
 use cluster::shell::quote;
-use render::sweep::{FailureClass, SweepSummary, SweptRun};
-use render::{html, text};
+use render::{html, sweep as formats, text};
+use report::batch::{Batch, FailureClass, SweptRun};
 use scenario::expect::COVERAGE_POINTS;
 use scenario::known_issue::KnownIssue;
 
 use crate::ci_reports::{CiReportArgs, CiReports};
-use crate::diagnostics::{self, exit_of};
+use crate::diagnostics::exit_of;
 use crate::driver::{self, Driver, DriverEvent, DriverOptions};
 use crate::engine_args::{EngineArgs, EngineName};
 use crate::error::CommandError;
@@ -186,7 +186,7 @@ fn combine(args: &SweepArgs) -> Result<Exit, CommandError> {
     let reports = args.reports.open(&mut outputs)?;
     let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
 
-    let mut summary = with_baseline(args)?;
+    let mut batch = with_baseline(args)?;
     let mut seen = BTreeSet::new();
     let mut shards: BTreeMap<(String, u64), BTreeSet<u64>> = BTreeMap::new();
     for path in &args.combine {
@@ -196,30 +196,30 @@ fn combine(args: &SweepArgs) -> Result<Exit, CommandError> {
         for run in store.runs().map_err(failed)? {
             // Databases may overlap, and each run must count once.
             if seen.insert((run.scenario.clone(), run.seed, run.fingerprint.clone(), run.verdict)) {
-                summary.add(&run);
+                batch.add(&run);
             }
         }
         for (title, scope) in store.scopes().map_err(failed)? {
-            summary.add_scope(title, scope);
+            batch.add_scope(title, scope);
         }
         match store.shard().map_err(failed)? {
             Some(Shard { sweep, part, parts, is_complete: true }) => {
                 shards.entry((sweep, parts)).or_default().insert(part);
             }
-            _ => summary.set_incomplete(format!("the sweep in {} is unfinished", path.display())),
+            _ => batch.set_incomplete(format!("the sweep in {} is unfinished", path.display())),
         }
     }
 
     // A missing shard may hold a failure, so the others alone must not pass.
     for ((_, parts), present) in shards {
         if let Some(missing) = (1..=parts).find(|part| !present.contains(part)) {
-            summary.set_incomplete(format!("shard {missing}/{parts} is missing or unfinished"));
+            batch.set_incomplete(format!("shard {missing}/{parts} is missing or unfinished"));
         }
     }
 
-    let exit = finish(args, &reports, &mut summary)?;
+    let exit = finish(args, &reports, &mut batch)?;
     if let Some(html) = html {
-        html.write(summary.page(None))?;
+        html.write(formats::page(&batch, None))?;
     }
     Ok(exit)
 }
@@ -252,30 +252,24 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
     let sweep = Arc::new(sweep?);
     let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
     let save = outputs.optional(args.save.as_deref(), Kind::Scenario)?;
-    let mut summary = empty_summary(args, &sweep)?;
+    let mut batch = empty_batch(args, &sweep)?;
 
     #[cfg(feature = "fleet")]
     if let Some(server) = &args.fleet {
         let progress = progress::start(Some(0), "connecting to the fleet");
         let results = fleet::run(server, sweep.clone(), &progress)?;
         progress.finish_and_clear();
-        let mut end = None;
         let mut findings = Findings::new(&sweep, &mut outputs);
-        for (run, difference) in results {
-            summary.add(&run);
-            findings.add(&run, &summary);
-            if let Some(text) = difference {
-                diagnostics::print_message(&text, None);
-                summary.set_incomplete("a run was not deterministic".to_owned());
-                end = Some(Exit::NotDeterministic);
-            }
+        for run in results {
+            batch.add(&run);
+            findings.add(&run, &batch);
         }
-        let exit = finish(args, &reports, &mut summary)?;
+        let exit = finish(args, &reports, &mut batch)?;
         if let Some(interruption) = findings.finish(false) {
             return Ok(interruption);
         }
-        let interruption = show_failure(args, &sweep, &summary, save, html, &mut outputs)?;
-        return Ok(end.or(interruption).unwrap_or(exit));
+        let interruption = show_failure(args, &sweep, &batch, save, html, &mut outputs)?;
+        return Ok(interruption.unwrap_or(exit));
     }
 
     let path = args.database.as_deref();
@@ -295,18 +289,18 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
     let mut done = BTreeSet::new();
     // A resumed sweep counts the stored runs and does not repeat them.
     for run in stored {
-        summary.add(&run);
-        findings.add(&run, &summary);
+        batch.add(&run);
+        findings.add(&run, &batch);
         done.insert((run.scenario, run.seed));
     }
 
     let is_finite = args.seed.range().is_some() || args.time_limit.is_none();
     let planned = if is_finite {
-        Some(summary.runs().saturating_add(sweep.count_without(&done)))
+        Some(batch.runs().saturating_add(sweep.count_without(&done)))
     } else {
         None
     };
-    let end = run_locally(&sweep, &done, planned, &mut summary, &mut store, &mut findings)
+    let end = run_locally(&sweep, &done, planned, &mut batch, &mut store, &mut findings)
         .map_err(failed)?;
     if end == Some(Exit::Panicked) {
         return Ok(Exit::Panicked);
@@ -315,31 +309,29 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
     // `--combine` trusts a shard that is marked complete, so rule out every early end first.
     let is_interrupted = matches!(end, Some(Exit::Interrupted | Exit::Terminated));
     if is_interrupted {
-        summary.set_incomplete("the sweep was interrupted".to_owned());
-    } else if end == Some(Exit::NotDeterministic) {
-        summary.set_incomplete("a run was not deterministic".to_owned());
-    } else if sweep.stops_at_counterexample && summary.first_counterexample().is_some() {
-        summary.set_incomplete("stopped at the first counterexample".to_owned());
-    } else if let Some(planned) = planned.filter(|planned| *planned > summary.runs()) {
-        let missing = planned - summary.runs();
-        summary.set_incomplete(format!(
+        batch.set_incomplete("the sweep was interrupted".to_owned());
+    } else if sweep.stops_at_counterexample && batch.first_counterexample().is_some() {
+        batch.set_incomplete("stopped at the first counterexample".to_owned());
+    } else if let Some(planned) = planned.filter(|planned| *planned > batch.runs()) {
+        let missing = planned - batch.runs();
+        batch.set_incomplete(format!(
             "the time limit expired with {missing} of {planned} runs remaining"
         ));
     } else if sweep.rejected.is_empty() {
         store.set_shard(&Shard { is_complete: true, ..shard }).map_err(failed)?;
     }
 
-    let exit = finish(args, &reports, &mut summary)?;
+    let exit = finish(args, &reports, &mut batch)?;
     if let Some(interruption) = findings.finish(is_interrupted) {
         return Ok(interruption);
     }
     if !is_interrupted {
-        let interruption = show_failure(args, &sweep, &summary, save, html, &mut outputs)?;
+        let interruption = show_failure(args, &sweep, &batch, save, html, &mut outputs)?;
         return Ok(end.or(interruption).unwrap_or(exit));
     }
 
     if let Some(html) = html {
-        html.write(summary.page(None))?;
+        html.write(formats::page(&batch, None))?;
     }
     if let Some(path) = path {
         let name = quote(&path.to_string_lossy());
@@ -388,17 +380,17 @@ fn register_scenarios(
     Ok(())
 }
 
-/// Executes the runs that are not in `done`, and adds them to the summary and the database. Returns
-/// an exit code if the sweep was interrupted, or if a run panicked or was not deterministic.
+/// Executes the runs that are not in `done`, and adds them to the batch and the database. Returns
+/// an exit code if the sweep was interrupted, or if a run panicked.
 fn run_locally(
     sweep: &Arc<Sweep>,
     done: &BTreeSet<(String, u64)>,
     planned: Option<u64>,
-    summary: &mut SweepSummary,
+    batch: &mut Batch,
     store: &mut SweepStore,
     findings: &mut Findings<'_>,
 ) -> rusqlite::Result<Option<Exit>> {
-    let progress = progress::start(planned.map(|planned| planned - summary.runs()), "starting");
+    let progress = progress::start(planned.map(|planned| planned - batch.runs()), "starting");
     let options = DriverOptions {
         workers: sweep.worker_count,
         buffered_per_worker: BUFFERED_PER_WORKER,
@@ -416,17 +408,13 @@ fn run_locally(
     // The loop continues after the driver has stopped, so that the runs in progress are stored.
     while let Some(event) = driver.next_event() {
         match event {
-            DriverEvent::Finished((run, difference)) => {
-                if let Some(text) = difference {
-                    progress.suspend(|| diagnostics::print_message(&text, None));
-                    end = Some(Exit::NotDeterministic);
-                }
-                summary.add(&run);
+            DriverEvent::Finished(run) => {
+                batch.add(&run);
                 if !run.failures.is_empty() {
-                    progress.suspend(|| findings.add(&run, summary));
+                    progress.suspend(|| findings.add(&run, batch));
                 }
                 unstored.push(run);
-                if sweep.stops_at_counterexample && summary.first_counterexample().is_some() {
+                if sweep.stops_at_counterexample && batch.first_counterexample().is_some() {
                     driver.stop();
                 }
             }
@@ -437,11 +425,7 @@ fn run_locally(
 
         if stored_at.elapsed() >= COMMIT_INTERVAL {
             progress.inc(unstored.len() as u64);
-            progress.set_message(driver::progress_text(
-                summary.runs(),
-                planned,
-                summary.failed_runs(),
-            ));
+            progress.set_message(driver::progress_text(batch.runs(), planned, batch.failed_runs()));
             store.add(&unstored)?;
             unstored.clear();
             stored_at = Instant::now();
@@ -464,14 +448,14 @@ fn run_locally(
 fn show_failure(
     args: &SweepArgs,
     sweep: &Sweep,
-    summary: &SweepSummary,
+    batch: &Batch,
     save: Option<OutputTarget>,
     page: Option<OutputTarget>,
     outputs: &mut Outputs,
 ) -> Result<Option<Exit>, CommandError> {
     let mut interruption = None;
     let mut shown = None;
-    if let Some((seed, title)) = summary.first_counterexample()
+    if let Some((seed, title)) = batch.first_counterexample()
         && let Some(loaded) = sweep.scenario(title)
         && loaded.scope().is_some_and(|scope| scope.has_own_clients)
     {
@@ -500,7 +484,7 @@ fn show_failure(
 
     let Some(page) = page else { return Ok(interruption) };
     if shown.is_none()
-        && let Some(failed) = summary.simplest_failure()
+        && let Some(failed) = batch.simplest_failure()
         && let Some(loaded) = sweep.scenario(&failed.scenario)
     {
         let fixed = loaded.fixed_at(failed.seed);
@@ -510,14 +494,14 @@ fn show_failure(
 
     let report = shown.as_ref().and_then(|(_, run)| html::page(run));
     let heading = shown.as_ref().map(|(heading, _)| heading.as_str());
-    page.write(summary.page(heading.zip(report.as_deref())))?;
+    page.write(formats::page(batch, heading.zip(report.as_deref())))?;
     Ok(interruption)
 }
 
-/// An empty summary that accepts the ids in `--baseline`. Lines that start with `#` are comments.
-fn with_baseline(args: &SweepArgs) -> Result<SweepSummary, CommandError> {
-    let mut summary = SweepSummary::default();
-    let Some(path) = &args.baseline else { return Ok(summary) };
+/// An empty batch that accepts the ids in `--baseline`. Lines that start with `#` are comments.
+fn with_baseline(args: &SweepArgs) -> Result<Batch, CommandError> {
+    let mut batch = Batch::default();
+    let Some(path) = &args.baseline else { return Ok(batch) };
     let name = path.display().to_string();
     let text = std::fs::read_to_string(path).map_err(|cause| CommandError::Read {
         file: name,
@@ -527,30 +511,29 @@ fn with_baseline(args: &SweepArgs) -> Result<SweepSummary, CommandError> {
     for line in
         text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'))
     {
-        summary.add_to_baseline(line);
+        batch.add_to_baseline(line);
     }
-    Ok(summary)
+    Ok(batch)
 }
 
-/// A summary without runs, which says what the sweep checks and what is not simulated.
-fn empty_summary(args: &SweepArgs, sweep: &Sweep) -> Result<SweepSummary, CommandError> {
-    let mut summary = with_baseline(args)?;
+/// A batch without runs, which says what the sweep checks and what is not simulated.
+fn empty_batch(args: &SweepArgs, sweep: &Sweep) -> Result<Batch, CommandError> {
+    let mut batch = with_baseline(args)?;
     for loaded in &sweep.scenarios {
-        summary.add_scope(loaded.title(), loaded.scope().unwrap_or_default());
+        batch.add_scope(loaded.title(), loaded.scope().unwrap_or_default());
     }
     for RejectedScenario { loaded, reason } in &sweep.rejected {
         terminal::print_warning(&reason.message);
-        summary.add_skipped(loaded.title(), reason.message.clone());
-        summary.set_incomplete("not every scenario could be run".to_owned());
+        batch.add_rejected(loaded.title(), reason.message.clone());
     }
     let versions = args.kafka_versions.iter().filter_map(RequestedKafka::approximation);
     let versions =
         versions.filter(|_| sweep.scenarios.iter().any(|loaded| loaded.apache.is_none()));
     let settings = sweep.scenarios.iter().flat_map(LoadedScenario::settings_not_simulated);
     for setting in versions.chain(settings) {
-        summary.add_not_simulated(setting);
+        batch.add_not_simulated(setting);
     }
-    Ok(summary)
+    Ok(batch)
 }
 
 /// Empties the database, unless its sweep is to be resumed.
@@ -575,43 +558,39 @@ fn prepare_database(
 }
 
 /// Prints and writes the result.
-fn finish(
-    args: &SweepArgs,
-    reports: &CiReports,
-    summary: &mut SweepSummary,
-) -> Result<Exit, CommandError> {
-    summary.check_coverage(&COVERAGE_POINTS);
+fn finish(args: &SweepArgs, reports: &CiReports, batch: &mut Batch) -> Result<Exit, CommandError> {
+    batch.list_unreached(&COVERAGE_POINTS);
     // Expected rates of known issues are recorded only for the model's generated clusters.
     let is_apache = args.engine.engine == Some(EngineName::Apache);
     if args.files.is_empty() && args.combine.is_empty() && !is_apache {
-        summary.limit_known_issues(|name, runs| {
+        batch.limit_known_issues(|name, runs| {
             KnownIssue::named(name).map_or(runs, |issue| explore::chaos::runs_max(issue, runs))
         });
     }
 
     if args.json {
-        terminal::print_json(ObjectType::Sweep, &summary.to_json());
+        terminal::print_json(ObjectType::Sweep, &formats::to_json(batch));
     } else {
-        terminal::print(&summary.render(&terminal::stdout_style()));
+        terminal::print(&formats::render(batch, &terminal::stdout_style()));
     }
-    reports.write(summary)?;
+    reports.write(batch)?;
 
     if std::env::var_os("GITHUB_ACTIONS").is_some() {
         if !args.json {
-            terminal::print_verbatim(&summary.github_annotations());
+            terminal::print_verbatim(&formats::github_annotations(batch));
         }
         let markdown = reports.markdown.as_ref().and_then(OutputTarget::file);
         if let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from)
             && !markdown.is_some_and(|markdown| output::is_same_file(markdown, &path))
         {
-            output::append(&path, &summary.markdown())?;
+            output::append(&path, &formats::markdown(batch))?;
         }
     }
 
-    if summary.worst_class() == Some(FailureClass::Unexplained) {
-        return Ok(Exit::Unexplained);
-    }
-    Ok(summary.verdict().into())
+    Ok(match Exit::from(&*batch) {
+        Exit::Fail if batch.worst_class() == Some(FailureClass::Unexplained) => Exit::Unexplained,
+        exit => exit,
+    })
 }
 
 fn database_error(path: Option<&Path>, cause: rusqlite::Error) -> CommandError {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use render::sweep::SweptRun;
+use report::batch::SweptRun;
 use report::run::Verdict;
 use report::sweep_scope::SweepScope;
 use rusqlite::types::FromSqlError;

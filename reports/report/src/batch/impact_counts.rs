@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use report::impact::{Impact, RecordLoss};
-use report::style::{Paint, Style, first_names, group_digits, pluralize};
+use crate::impact::{Impact, RecordLoss};
+use crate::style::{first_names, group_digits, pluralize};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -40,7 +40,7 @@ impl From<&Impact> for ImpactDigest {
 /// A number of runs, with a seed that shows one of them. In JSON, it is only the number.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 #[serde(transparent)]
-pub(crate) struct SeedCount {
+pub struct SeedCount {
     pub runs: u64,
     #[serde(skip)]
     first_seed: Option<u64>,
@@ -71,7 +71,7 @@ impl std::fmt::Display for SeedCount {
 
 /// The number of runs in which each kind of impact occurred.
 #[derive(Clone, Debug, Default, Serialize)]
-pub(crate) struct ImpactCounts {
+pub struct ImpactCounts {
     data_loss: SeedCount,
     metadata_loss: SeedCount,
     log_gap: SeedCount,
@@ -136,14 +136,6 @@ impl ImpactCounts {
             }
         }
         lines
-    }
-
-    /// Formats the "Impact" section for a terminal; empty if no run had any impact.
-    pub fn render(&self, style: &Style) -> String {
-        let lines: String =
-            self.lines().iter().map(|line| style.wrap_after("  - ", line)).collect();
-        let heading = style.paint(Paint::Bold, "Impact");
-        if lines.is_empty() { lines } else { format!("\n{heading}\n{lines}") }
     }
 
     /// The warning that follows the verdict if any run lost data.
