@@ -6,7 +6,9 @@ use std::fmt::Write as _;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
+use explore::chaos::ChaosSource;
 use report::run::Verdict;
+use runner::Case;
 use runner::{RequestFilter, RunObserver, ScrapeOptions};
 use tests::{
     is_thorough, library_sample, problems, run_observed, run_scenario, sample, scenarios, stem,
@@ -31,6 +33,38 @@ fn the_same_seed_gives_the_same_run_in_every_thread() {
     if is_thorough() {
         insta::assert_snapshot!("fingerprints_of_more_seeds", first);
     }
+}
+
+/// A seed also identifies the cluster, the clients and the faults that a sweep generates.
+#[test]
+#[ignore = "full suite"]
+fn fingerprints_of_random_faults_match_the_snapshot() {
+    let mut table = String::new();
+    for kafka in ["3.9-zookeeper", "4.4-kraft"] {
+        let source = ChaosSource::Portfolio(kafka.parse().expect("the version is modelled"));
+        for seed in 1..=30 {
+            let (scenario, cluster) = source.generate(seed).expect("the scenario is valid");
+            let fingerprint = Case::new(&scenario, &cluster, seed).run().fingerprint;
+            table += &format!("{kafka} {seed} {fingerprint}\n");
+        }
+    }
+    insta::assert_snapshot!("fingerprints_of_random_faults", table);
+}
+
+/// After a change to the snapshots, `INSTA_UPDATE=always` writes the new revision.
+#[test]
+fn the_simulation_revision_is_a_hash_of_all_recorded_fingerprints() {
+    let mut paths = crate::tidy::files(&tests::root(), ".snap");
+    paths.retain(|path| stem(path).contains("fingerprints"));
+    paths.push(tests::root().join("tests/apache/fingerprints.txt"));
+    let text: String = paths.iter().map(|path| crate::tidy::read(path)).collect();
+    let is_fingerprint = |word: &&str| word.len() == 16 && u64::from_str_radix(word, 16).is_ok();
+    let fingerprints = Vec::from_iter(text.split_whitespace().filter(is_fingerprint));
+    assert!(fingerprints.len() > 500, "only {} fingerprints in {paths:?}", fingerprints.len());
+
+    let hash = twox_hash::XxHash3_64::oneshot(fingerprints.concat().as_bytes());
+    let revision = format!("{:08x}", hash >> 32);
+    tests::assert_generated("reports/report/src/simulation_revision.txt", &format!("{revision}\n"));
 }
 
 #[test]

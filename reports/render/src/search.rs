@@ -160,7 +160,12 @@ impl Search {
         if let Some(build) = &run.apache {
             text += &labelled("engine", &build.to_string(), style);
             text.extend(run.warnings.iter().map(|warning| labelled("note", warning, style)));
+        } else if let Some(difference) =
+            run.difference_from_saved().filter(|text| *text != self.headline)
+        {
+            text += &labelled("note", difference, style);
         }
+        text += &labelled("build", &run.build.to_string(), style);
         text.extend(self.notes.iter().map(|note| labelled("note", note, style)));
         for missing in &run.not_simulated {
             text += &labelled("note", &format!("not simulated: {missing}"), style);

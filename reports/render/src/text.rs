@@ -114,7 +114,24 @@ pub fn explanation(run: &Run, style: &Style) -> String {
         };
         writer.wrapped("Not evaluated: ", &(widest.summary() + &more));
     }
-    writer.text + &format!("Replay: {}\n", run.reproduce)
+    writer.text + &replay_lines(run)
+}
+
+/// A seed identifies a run only together with the simulation revision.
+fn replay_lines(run: &Run) -> String {
+    format!("Build: {}\nReplay: {}\n", run.build, run.reproduce)
+}
+
+/// The verdict and its reasons, for a command whose output is about something else. Empty for a run
+/// that simply passed.
+pub fn verdict_and_reasons(run: &Run, style: &Style) -> String {
+    if run.verdict.is_pass() && run.difference_from_saved().is_none() {
+        return String::new();
+    }
+    let mut writer = TextReport::new(run, style);
+    writer.failures("`rehearsal run --verbose`");
+    writer.inconclusive_reasons();
+    writer.text + "\n"
 }
 
 /// The complete report of a run.
@@ -158,7 +175,7 @@ pub fn everything(run: &Run, style: &Style) -> String {
 
     writer.statistics();
     writer.confirm();
-    writer.text + &format!("\nReplay: {}\n", run.reproduce)
+    writer.text + "\n" + &replay_lines(run)
 }
 
 /// The report in the message of a failed test: [`short`] without what held, and with the last log

@@ -35,6 +35,8 @@ pub mod not_simulated;
 pub mod origin;
 mod outage;
 pub mod recording;
+#[warn(missing_docs)]
+pub mod replay;
 pub mod requests;
 #[warn(missing_docs)]
 pub mod rule;

@@ -16,6 +16,7 @@ use crate::metrics::Metrics;
 use crate::not_simulated::NotSimulated;
 pub use crate::outage::{InferredOutage, Outage, Symptom, Work};
 use crate::recording::Recording;
+use crate::replay::{Build, SavedRun};
 use crate::requests::RequestLog;
 use crate::rule::Rule;
 use crate::style::Style;
@@ -44,6 +45,11 @@ pub struct Run {
     /// The rolling hash over all steps, as 16 hex digits. The same seed gives the same hash on
     /// every machine.
     pub fingerprint: String,
+    /// The build that produced the run.
+    pub build: Build,
+    /// The comparison with the saved run, if the scenario is one and the seed is its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub saved_run: Option<SavedRun>,
     /// The settings and features that affect this run but are not simulated.
     pub not_simulated: Vec<NotSimulated>,
     /// What a reader of the verdict must know about the cluster, such as a substituted version.
@@ -233,7 +239,9 @@ pub enum InconclusiveKind {
     ClientStartedLate,
     /// A guest program (user code inside the simulation) did not run.
     GuestNotRun,
-    /// Guest programs did not behave the same way twice with the same seed.
+    /// The simulator has changed since the run was saved, and the replay differs.
+    SavedRunDiffers,
+    /// Two runs with the same seed differed.
     NotDeterministic,
     /// The application's results could not be evaluated.
     Application,
@@ -615,6 +623,8 @@ impl Run {
             seed,
             conclusion,
             fingerprint: String::new(),
+            build: Build::current(),
+            saved_run: None,
             not_simulated: Vec::new(),
             warnings: Vec::new(),
             kafka_variant: None,
@@ -681,6 +691,11 @@ impl Run {
         self.application.as_ref().is_none_or(|application| {
             !application.has_real_clock && !application.has_real_dependency
         })
+    }
+
+    /// Says how the run differs from the one that its file has saved, if it does.
+    pub fn difference_from_saved(&self) -> Option<&str> {
+        self.saved_run.as_ref()?.difference()
     }
 
     /// The diagnosis of an outage or a violation, if there is one.

@@ -211,8 +211,8 @@ impl HtmlReport<'_> {
             }
             page.paragraph(&format!(
                 "The simulation is deterministic: the same seed reproduces this run (fingerprint \
-                 {}).",
-                run.fingerprint
+                 {}) with {}.",
+                run.fingerprint, run.build
             ));
         });
         if !self.run.has_only_guests {

@@ -47,7 +47,9 @@ pub fn render(batch: &Batch, style: &Style) -> String {
     } else {
         verdict_text(batch.verdict(), style)
     };
-    let mut text = format!("{verdict}  {runs}: {counts}{unreached}\n\n");
+    let mut text = format!("{verdict}  {runs}: {counts}{unreached}\n");
+    text.extend(batch.totals.builds().iter().map(|build| format!("Build: {build}\n")));
+    text.push('\n');
 
     let mut failures: Vec<_> = batch
         .scenarios()

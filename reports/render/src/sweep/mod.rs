@@ -43,17 +43,19 @@ pub fn bound(batch: &Batch) -> String {
     format!("{counts} (failure rate below {} at 95 % confidence)", percent(rate))
 }
 
-/// What was searched for, as pairs of a label and a text.
+/// What was searched for and by which build, as pairs of a label and a text.
 fn scope_rows(batch: &Batch) -> Vec<(&'static str, String)> {
     let are_equal = batch.scopes().windows(2).all(|pair| pair[0].1 == pair[1].1);
     let mut rows = Vec::new();
     for (title, scope) in batch.scopes() {
         if are_equal {
-            return scope.rows();
+            rows = scope.rows();
+            break;
         }
         rows.push(("Scenario", title.clone()));
         rows.extend(scope.rows());
     }
+    rows.extend(batch.totals.builds().into_iter().map(|build| ("Build", build)));
     rows
 }
 
@@ -79,6 +81,7 @@ fn remarks(batch: &Batch) -> Vec<String> {
             "{runs} passed despite a known issue. Use `--deny known-issues` to fail such runs."
         ));
     }
+    remarks.extend(batch.totals.saved_runs.iter().map(|difference| format!("{difference}.")));
     for setting in &batch.totals.not_simulated {
         remarks.push(format!("Not simulated: {setting}."));
     }
@@ -207,6 +210,7 @@ pub fn to_json(batch: &Batch) -> serde_json::Value {
 
     json!({
         "verdict": batch.verdict(),
+        "builds": batch.totals.builds(),
         "runs": batch.runs(),
         "incomplete": batch.why_incomplete(),
         "scopes": BTreeMap::from_iter(batch.scopes().to_vec()),
@@ -364,7 +368,9 @@ pub fn junit(batch: &Batch) -> String {
         let name = format!("{} passed", pluralize(passed, "run", "runs"));
         text.push_str(&format!("    <testcase classname=\"rehearsal\" name=\"{name}\"/>\n"));
     }
-    text + "  </testsuite>\n</testsuites>\n"
+    let notes = batch.totals.builds().into_iter().chain(batch.totals.saved_runs.iter().cloned());
+    let notes = Vec::from_iter(notes.map(|note| escape_xml(&note))).join("\n");
+    text + &format!("    <system-out>{notes}</system-out>\n  </testsuite>\n</testsuites>\n")
 }
 
 /// One line for each known issue.

@@ -14,6 +14,7 @@ pub use swept_run::{FailureClass, SweptFailure, SweptRun};
 
 use crate::known::KnownIssueInfo;
 use crate::not_simulated::NotSimulated;
+use crate::replay::Build;
 use crate::run::{Run, Verdict};
 use crate::sweep_scope::SweepScope;
 
@@ -35,6 +36,8 @@ pub struct Batch {
     planned_runs: Option<u64>,
     is_replay: bool,
     has_divergence: bool,
+    /// The number of results from [`Self::add_concluded`].
+    concluded: u64,
     /// What reports show besides the verdict and its reasons.
     pub totals: Totals,
 }
@@ -58,6 +61,10 @@ pub struct Totals {
     pub not_simulated: Vec<NotSimulated>,
     /// The scenarios that cannot run on a requested Kafka version or engine, each with the reason.
     pub skipped: Vec<(String, String)>,
+    /// How runs differ from those that their files have saved, each with the scenario's title.
+    pub saved_runs: Vec<String>,
+    /// The builds that produced the runs. `None` is version 0.2.0.
+    builds: BTreeSet<Option<Build>>,
     pub simulated_seconds: f64,
     pub cpu_seconds: f64,
 }
@@ -96,6 +103,9 @@ impl Batch {
         let swept = SweptRun::from(run);
         self.add(&swept);
         self.scenario_of(&swept).add_outages(run);
+        if let Some(difference) = run.difference_from_saved() {
+            self.totals.saved_runs.push(format!("{}: {difference}", run.title()));
+        }
         for setting in run.not_simulated.iter().filter(|feature| feature.is_setting()) {
             self.add_not_simulated(setting.clone());
         }
@@ -224,6 +234,13 @@ impl Batch {
         }
     }
 
+    /// Records the result of a run or an analysis that was concluded elsewhere, such as a recording
+    /// of real Kafka. `reason` is used unless it passed.
+    pub fn add_concluded(&mut self, title: &str, verdict: Verdict, reason: String) {
+        self.concluded += 1;
+        self.add_result_of_all_runs(title, verdict, reason);
+    }
+
     /// Records that runs are missing, so that the batch cannot pass.
     pub fn set_incomplete(&mut self, why: String) {
         self.incomplete = Some(why);
@@ -259,7 +276,7 @@ impl Batch {
     pub fn why_incomplete(&self) -> Option<&str> {
         if self.incomplete.is_some() {
             self.incomplete.as_deref()
-        } else if self.runs() == 0 {
+        } else if self.runs() + self.concluded == 0 {
             Some("no runs were executed")
         } else if self.scopes.iter().any(|(_, scope)| scope.tests_no_expectation()) {
             Some("no expectation applies to random faults")
@@ -357,6 +374,7 @@ impl From<&Run> for Batch {
 
 impl Totals {
     fn add(&mut self, run: &SweptRun, has_passed: bool) {
+        self.builds.insert(run.build.clone());
         self.simulated_seconds += run.simulated_seconds;
         self.cpu_seconds += run.cpu_seconds;
         for (names, counts) in [
@@ -376,6 +394,14 @@ impl Totals {
         if has_passed && !run.known.is_empty() {
             self.passed_with_known += 1;
         }
+    }
+
+    /// Names the builds that produced the runs.
+    pub fn builds(&self) -> Vec<String> {
+        let name = |build: &Option<Build>| {
+            build.as_ref().map_or("rehearsal 0.2.0".to_owned(), Build::to_string)
+        };
+        self.builds.iter().map(name).collect()
     }
 
     /// The known issues that occurred, most frequent first.

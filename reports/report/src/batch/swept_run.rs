@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::impact_counts::ImpactDigest;
 use crate::known::{KnownIssueInfo, ViolationKind};
+use crate::replay::Build;
 use crate::rule::Rule;
 use crate::run::{InconclusiveKind, InconclusiveReason, Run, Verdict, Violation};
 
@@ -17,6 +18,9 @@ pub struct SweptRun {
     pub seed: u64,
     pub verdict: Verdict,
     pub fingerprint: String,
+    /// `None` for a run that version 0.2.0 has stored.
+    #[serde(default)]
+    pub build: Option<Build>,
     /// Why the run did not pass, most important first.
     pub failures: Vec<SweptFailure>,
     /// The command that shrinks the run for a bug report, if the run has an unexplained violation.
@@ -163,6 +167,7 @@ impl From<&Run> for SweptRun {
             seed: run.seed,
             verdict: run.verdict,
             fingerprint: run.fingerprint.clone(),
+            build: Some(run.build.clone()),
             failures,
             report_command: run.report_command().map(str::to_owned),
             known: run.known_issues().into_iter().cloned().collect(),

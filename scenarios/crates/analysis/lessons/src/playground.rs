@@ -177,7 +177,11 @@ impl Playground {
         seed: u64,
         run: impl FnOnce(&Case<'_>) -> Run,
     ) -> Result<(Run, String), PlaygroundError> {
-        let scenario = self.scenario_with(fork)?;
+        let mut scenario = self.scenario_with(fork)?;
+        if !fork.actions.is_empty() || fork.extra_minutes > 0 {
+            // The user has asked for another run than the saved one.
+            scenario.fingerprint = None;
+        }
         let run = run(&Case::new(&scenario, &self.cluster, seed));
         let file =
             record::saved_text(&record::record(&scenario, &self.cluster, &run, &self.imported));

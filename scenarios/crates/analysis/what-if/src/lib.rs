@@ -50,6 +50,7 @@ use machine::{Duration, Instant, SortedMap};
 use render::{diagnosis_rows, impact_rows};
 use report::run::{Run, Verdict};
 use runner::{Case, RunObserver};
+use scenario::record;
 use scenario::selector::Selector;
 use scenario::{Scenario, ScenarioError, ScenarioNames, plan};
 
@@ -137,7 +138,7 @@ pub fn answer(
     }
 
     // The fingerprint lets a replay detect that the files now describe a different cluster.
-    let scenario = Scenario { seed: Some(first), fingerprint: Some(run.fingerprint), ..scenario };
+    let scenario = record::saved(scenario, first, Some(run.fingerprint), None);
     answer.scenario =
         format!("{}{}", answer.as_comment(&question.command_line), scenario.to_toml());
     Ok(answer)

@@ -15,6 +15,7 @@ use scenario::plan::{Plan, make_plan};
 use crate::deploy::{Deployment, Processes};
 use crate::engine::{Engine, on_new_thread};
 use crate::evaluation::cluster_files;
+use crate::evaluation::saved_run::Original;
 use crate::interactive::InteractiveRun;
 use crate::observation::scraper::ScrapeOptions;
 use crate::real_run::RealRun;
@@ -23,7 +24,8 @@ use crate::recording::traffic::TrafficWindow;
 use crate::runner::{self, FinalReadBack, Runner};
 
 /// A scenario with its cluster, its seed and its engine, which together determine a run. Every
-/// [`Run`] that a case returns is complete: its verdict covers the cluster's files too.
+/// [`Run`] that a case returns is complete: its verdict also covers the cluster's files, and
+/// whether it replays the run that the scenario has saved.
 #[derive(Clone)]
 pub struct Case<'c> {
     plan: Plan,
@@ -36,17 +38,22 @@ pub struct Case<'c> {
 #[derive(Clone, Default)]
 pub(crate) struct CaseInputs {
     pub findings: Vec<Finding>,
+    /// Set if the run is the replay of a saved run.
+    pub original: Option<Original>,
 }
 
 impl<'c> Case<'c> {
     /// A case on the model. The scenario must be valid for the cluster.
     pub fn new(scenario: &Scenario, cluster: &'c Cluster, seed: u64) -> Self {
-        Self::of_plan(make_plan(scenario, cluster, seed), cluster)
+        let mut case = Self::of_plan(make_plan(scenario, cluster, seed), cluster);
+        case.inputs.original = Original::of(scenario, cluster, seed);
+        case
     }
 
-    /// Like [`Self::new`], for an analysis that has edited the plan.
+    /// Like [`Self::new`], for an analysis that has edited the plan. Its run is not compared with
+    /// a saved one.
     pub fn of_plan(plan: Plan, cluster: &'c Cluster) -> Self {
-        let inputs = CaseInputs { findings: cluster_files::findings(cluster) };
+        let inputs = CaseInputs { findings: cluster_files::findings(cluster), original: None };
         Self { plan, cluster, engine: Engine::Model, inputs }
     }
 

@@ -69,6 +69,9 @@ impl InteractiveRun {
     /// Executes a step now. Returns the nodes to which it was applied. `not_simulated` is that of
     /// the scenario with this step.
     pub fn run_step(&mut self, step: PlannedStep, not_simulated: Vec<NotSimulated>) -> Vec<String> {
+        if let Some(original) = &mut self.inputs.original {
+            original.may_have_other_inputs = true;
+        }
         let runner = &mut self.runner;
         let id = step.id.clone();
         let plan = Arc::make_mut(&mut runner.plan);
@@ -84,11 +87,13 @@ impl InteractiveRun {
     pub fn finish(mut self) -> Run {
         let end = self.runner.end_time();
         self.run_until(end, &mut |_| false);
-        self.abort()
+        self.runner.finish(FinalReadBack::Run, self.inputs).0
     }
 
     /// Evaluates the run as far as it has got.
-    pub fn abort(self) -> Run {
+    pub fn abort(mut self) -> Run {
+        // A part of a run says nothing about the fingerprint of the whole.
+        self.inputs.original = None;
         self.runner.finish(FinalReadBack::Run, self.inputs).0
     }
 }

@@ -1095,6 +1095,9 @@ impl<'w> Runner<'w> {
         if let Some(engine) = external {
             engine.describe(&mut run);
         }
+        if let Some(original) = inputs.original {
+            run = original.compare(run);
+        }
         (run, self.deployment)
     }
 }

@@ -371,13 +371,11 @@ impl TargetArgs {
         })
     }
 
-    /// Sets the engine of a scenario and installs what it needs. Warns if a saved run executed
-    /// other code.
+    /// Sets the engine of a scenario and installs what it needs.
     pub fn select_engine(&self, loaded: &mut LoadedScenario) -> Result<(), CommandError> {
         warn_if_uncontained(&loaded.scenario);
         let kafka =
             self.kafka_versions.iter().find(|given| Some(given.variant) == loaded.kafka_variant);
-        let saved = loaded.scenario.apache.as_ref();
         loaded.engine = self.engine.create(kafka, &loaded.scenario, &loaded.cluster)?;
         if loaded.engine.is_model() {
             return Ok(());
@@ -385,14 +383,6 @@ impl TargetArgs {
 
         let plan = plan::make_plan(&loaded.scenario, &loaded.cluster, 1);
         loaded.apache = loaded.engine.prepare(&plan, &loaded.cluster)?;
-        if let Some((saved, now)) = saved.zip(loaded.apache.as_ref())
-            && !saved.starts_like(now)
-        {
-            terminal::print_warning(&format!(
-                "{} may not replay exactly. It was saved with {saved}. It now runs on {now}.",
-                loaded.title()
-            ));
-        }
         Ok(())
     }
 

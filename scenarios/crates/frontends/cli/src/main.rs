@@ -43,8 +43,10 @@ mod what_if;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
+use std::sync::LazyLock;
 
 use clap::{ColorChoice, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
+use report::replay::SIMULATION_REVISION;
 
 use terminal::{EXIT_CODES, Exit};
 
@@ -53,13 +55,16 @@ use terminal::{EXIT_CODES, Exit};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+static VERSION: LazyLock<String> =
+    LazyLock::new(|| format!("{}, simulation {SIMULATION_REVISION}", env!("CARGO_PKG_VERSION")));
+
 /// A deterministic cluster simulator and test harness for Apache Kafka
 ///
 /// Runs an independent implementation of the Kafka and ZooKeeper servers on a simulated network,
 /// disk and clock. The same seed always replays the same run, and invariants are checked after
 /// every event.
 #[derive(Debug, Parser)]
-#[command(name = "rehearsal", version, max_term_width = 100, after_help = EXAMPLES)]
+#[command(name = "rehearsal", version = VERSION.as_str(), max_term_width = 100, after_help = EXAMPLES)]
 #[command(after_long_help = format!("{EXAMPLES}\n\n{EXIT_CODES}"))]
 struct Cli {
     #[command(subcommand)]

@@ -98,6 +98,9 @@ fn shrink_and_save(args: &ShrinkArgs) -> Result<Exit, CommandError> {
     let files = args.run.target.files();
     let preserve = args.id.as_deref().map_or(Preserve::MainViolation, Preserve::Id);
     let (shrunk, interruption) = with_progress(&loaded, files, seed, preserve, args.budget)?;
+    if let Some(saved) = &shrunk.saved_run {
+        terminal::print_saved_run(&loaded.title(), saved);
+    }
     let text = record::saved_text(&shrunk.scenario);
     let text = if args.rust { record::rust_test(&loaded.scenario.name, &text) } else { text };
 
@@ -109,6 +112,7 @@ fn shrink_and_save(args: &ShrinkArgs) -> Result<Exit, CommandError> {
                 "steps_before": shrunk.steps.0,
                 "steps": shrunk.steps.1,
                 "runs": shrunk.runs,
+                "saved_run": shrunk.saved_run,
                 "scenario": text,
             }),
         );

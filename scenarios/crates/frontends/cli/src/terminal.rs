@@ -8,6 +8,7 @@ use anstream::AutoStream;
 use anstream::stream::RawStream;
 use clap::ColorChoice;
 use report::batch::Batch;
+use report::replay::SavedRun;
 use report::run::Verdict;
 use report::style::Style;
 
@@ -195,4 +196,12 @@ pub fn did_you_mean(names: &[&str]) -> Option<String> {
     }
     let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
     Some(format!("did you mean {}?", names.join(" or ")))
+}
+
+/// Says whether a run is the one that its file has saved, for output that has no report of the run.
+pub fn print_saved_run(title: &str, saved: &SavedRun) {
+    match saved.difference() {
+        Some(difference) => print_warning(&format!("{title}: {difference}")),
+        None => print_to_stderr(&format!("{title}: {}\n", saved.message)),
+    }
 }

@@ -126,6 +126,7 @@ impl Scenario {
             if case.is_chaos && finished_at.is_some_and(|at| !has_fault_before(at, &run)) {
                 unfaulted += 1;
             }
+            run.difference_from_saved().into_iter().for_each(warn);
             batch.add_run(&run);
             runs.push(run);
         }

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use explore::diagnosis::diagnose;
 use explore::shrink::{Preserve, ShrinkProgress, ShrunkScenario, shrink_on};
 use render::{html, text};
+use report::replay::Build;
 use report::run::{Run, Verdict, Violation};
 use report::style::{Style, format_seconds, pluralize};
 use runner::{Engine, on_new_thread};
@@ -39,7 +40,7 @@ pub(crate) fn footer(case: &TestCase) -> String {
     if let Some(command) = &case.shell_command {
         text += &format!("or:       {command}\n");
     }
-    text
+    text + &format!("Build:    {}\n", Build::current())
 }
 
 fn investigate(case: &TestCase, run: &Run) -> Explanation {

@@ -115,6 +115,8 @@ pub mod results {
     #[doc(inline)]
     pub use report::origin::{Location, Origin};
     #[doc(inline)]
+    pub use report::replay::{Build, Replay, SavedRun};
+    #[doc(inline)]
     pub use report::rule::Rule;
     #[doc(inline)]
     pub use report::run::{

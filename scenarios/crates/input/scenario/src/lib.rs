@@ -69,7 +69,7 @@ pub use cluster::{
 };
 pub use expect::known_issue;
 pub use expression::{cluster_query, condition, selector};
-pub use model::Scenario;
+pub use model::{SavedBy, Scenario};
 pub use parser::{
     parse, parse_application_options, parse_with_application, parse_with_patches, read_cluster,
 };

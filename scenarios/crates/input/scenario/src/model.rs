@@ -46,9 +46,22 @@ pub struct Scenario {
     /// `seed` and `fingerprint` identify the run from which the file was saved.
     pub seed: Option<u64>,
     pub fingerprint: Option<String>,
+    /// Set if the file was saved by version 0.3.0 or later.
+    pub saved_by: Option<SavedBy>,
     /// Set if the file was saved from a run on the Apache engine.
     pub apache: Option<report::apache_build::ApacheBuild>,
 }
+
+/// The build that saved a run, and what it saved.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SavedBy {
+    pub build: report::replay::Build,
+    /// The [digest](crate::record::digest) of the scenario, which shows whether it was edited.
+    pub digest: String,
+}
+
+/// The version of the format of scenario files. A file without `format` has version 1.
+pub(crate) const FORMAT: u64 = 1;
 
 impl Scenario {
     /// Builds the cluster to run on: the imported cluster if given, otherwise the inline one, with

@@ -3,6 +3,8 @@
 use cluster::diagnostic::Diagnostic;
 use machine::SortedMap;
 use report::apache_build::ApacheBuild;
+use report::diagnostic_code::ScenarioCode::OutOfRange;
+use report::replay::Build;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
@@ -12,6 +14,7 @@ use crate::check::{names, validation};
 use crate::clients;
 use crate::cluster::section::{self as cluster_section, ClusterSection};
 use crate::model::Scenario;
+use crate::model::{FORMAT, SavedBy};
 use crate::syntax::file_context::{FileContext, Located, NOWHERE};
 use crate::syntax::table_reader::TableReader;
 use crate::timeline::{chaos, step};
@@ -146,6 +149,18 @@ pub(crate) fn read(
     overrides: Option<ApplicationOverrides<'_>>,
 ) -> Option<Scenario> {
     let cx = fields.cx;
+    let about_format = "The version of the file format, which a saved run states";
+    if let Some(format) = fields.number::<u64>("format", about_format, 1..=u64::MAX)
+        && format > FORMAT
+    {
+        let message =
+            format!("the file has format {format}, but this version reads only format {FORMAT}");
+        cx.error(OutOfRange, &fields.value_span("format"), message)
+            .help("a newer version of rehearsal wrote it, so upgrade rehearsal");
+        // Its other keys may be unknown too, which would hide the cause.
+        fields.ignore_others();
+        return None;
+    }
     let name = fields.required_text(
         "name",
         "The scenario name, usually the file name: lower-case words joined by `-`",
@@ -187,8 +202,9 @@ pub(crate) fn read(
 
     let about_seed = "The seed of a saved run, which `rehearsal run` uses by default";
     let seed = fields.number("seed", about_seed, 0..=u64::MAX);
-    let about_fingerprint = "The fingerprint of a saved run, which `rehearsal run` verifies";
+    let about_fingerprint = "The fingerprint of a saved run, with which every replay is compared";
     let fingerprint = fields.text("fingerprint", about_fingerprint);
+    let saved_by = fields.table("saved-by", "The build that saved the run", read_saved_by);
     let about_apache = "The code that a saved run executed. Selects `--engine apache` by default";
     let apache = fields.table("apache", about_apache, read_apache_build);
 
@@ -213,8 +229,17 @@ pub(crate) fn read(
         chaos,
         seed,
         fingerprint: fingerprint.map(|text| text.value),
+        saved_by,
         apache,
     })
+}
+
+fn read_saved_by(fields: &mut TableReader<'_>) -> Option<SavedBy> {
+    let version = fields.required_text("rehearsal", "The release, such as 0.3.0");
+    let simulation = fields.required_text("simulation", "The simulation revision");
+    let digest = fields.required_text("digest", "A hash of the scenario as it was saved");
+    let build = Build { version: version?.value, simulation: simulation?.value };
+    Some(SavedBy { build, digest: digest?.value })
 }
 
 fn read_apache_build(fields: &mut TableReader<'_>) -> Option<ApacheBuild> {

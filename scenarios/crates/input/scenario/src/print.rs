@@ -5,6 +5,7 @@ use std::fmt::Write;
 use crate::clients;
 use crate::cluster::section as cluster_section;
 use crate::model::Scenario;
+use crate::model::{FORMAT, SavedBy};
 use crate::syntax::table_writer::{Table, Value};
 use crate::timeline::{chaos, step};
 use crate::{application, expect};
@@ -14,12 +15,21 @@ impl Scenario {
     /// scenario for the result. The comments and formatting of a loaded file are not preserved.
     pub fn to_toml(&self) -> String {
         let mut top_level = Table::default();
+        top_level.optional("format", self.saved_by.as_ref().map(|_| FORMAT));
         top_level.set("name", &self.name.value);
         top_level.unless_default("description", self.description.as_str(), "");
         top_level.set("duration", self.duration.value);
         top_level.unless_empty("guests", Value::texts(&self.guests));
         top_level.optional("seed", self.seed);
         top_level.optional("fingerprint", self.fingerprint.as_ref());
+        if let Some(SavedBy { build, digest }) = &self.saved_by {
+            let keys = [
+                ("rehearsal", &build.version),
+                ("simulation", &build.simulation),
+                ("digest", digest),
+            ];
+            top_level.set("saved-by", Table::from_iter(keys));
+        }
 
         let mut sections = Vec::new();
         if !self.has_only_guests() {

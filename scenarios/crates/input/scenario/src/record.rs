@@ -4,11 +4,14 @@ use std::path::PathBuf;
 
 use cluster::Cluster;
 use cluster::setting_origins::modelled_keys;
+use report::apache_build::ApacheBuild;
+use report::replay::Build;
 use report::run::Run;
 
 use crate::application::secrets::Secrets;
 use crate::cluster::kafka_variant::KafkaVariant;
 use crate::cluster::section::{ServerLists, ServerSource};
+use crate::model::SavedBy;
 use crate::syntax::file_context::Located;
 use crate::syntax::table_reader::toml_string;
 use crate::target_cluster::cluster_files;
@@ -18,13 +21,32 @@ use crate::{Scenario, ScenarioError};
 /// as `scenario`, or from `imported` if the run used those instead.
 pub fn record(scenario: &Scenario, cluster: &Cluster, run: &Run, imported: &[PathBuf]) -> Scenario {
     let fingerprint = if run.is_reproducible() { Some(run.fingerprint.clone()) } else { None };
-    let apache = run.apache.clone();
-    Scenario {
-        seed: Some(run.seed),
-        fingerprint,
-        apache,
-        ..standalone(scenario, cluster, imported)
-    }
+    saved(standalone(scenario, cluster, imported), run.seed, fingerprint, run.apache.clone())
+}
+
+/// Marks a scenario as the run that this build has produced with `seed`.
+pub fn saved(
+    scenario: Scenario,
+    seed: u64,
+    fingerprint: Option<String>,
+    apache: Option<ApacheBuild>,
+) -> Scenario {
+    let saved_by = Some(SavedBy { build: Build::current(), digest: digest(&scenario) });
+    Scenario { seed: Some(seed), fingerprint, saved_by, apache, ..scenario }
+}
+
+/// The scenario without the keys that identify a saved run.
+pub fn unsaved(scenario: Scenario) -> Scenario {
+    Scenario { seed: None, fingerprint: None, saved_by: None, apache: None, ..scenario }
+}
+
+/// A hash of what a scenario's runs depend on. It covers neither the layout of its file, nor its
+/// secrets, nor other files.
+pub fn digest(scenario: &Scenario) -> String {
+    let text = saved_text(&Scenario { description: String::new(), ..unsaved(scenario.clone()) });
+    let lines = text.split_inclusive('\n').filter(|line| !line.starts_with('#'));
+    let hash = twox_hash::XxHash3_64::oneshot(lines.collect::<String>().as_bytes());
+    format!("{:08x}", hash >> 32)
 }
 
 /// The text to write when a scenario is saved. Secrets in the application's settings
@@ -92,7 +114,7 @@ pub fn standalone(original: &Scenario, cluster: &Cluster, imported: &[PathBuf]) 
 /// Returns a copy of the scenario that can be saved anywhere: it refers to its cluster files by
 /// absolute path and includes their import options. The seed and fingerprint are removed.
 pub fn portable(original: &Scenario, cluster: &Cluster, imported: &[PathBuf]) -> Scenario {
-    let mut scenario = Scenario { seed: None, fingerprint: None, apache: None, ..original.clone() };
+    let mut scenario = unsaved(original.clone());
     let declared = cluster_files(&original.cluster_section, &original.source.file);
     let files = if imported.is_empty() { declared.as_slice() } else { imported };
     if !files.is_empty() {

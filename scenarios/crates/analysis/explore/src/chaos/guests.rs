@@ -63,7 +63,8 @@ pub(super) fn generate(
     cluster: &Cluster,
     seed: u64,
 ) -> Result<Builder, ScenarioError> {
-    let declared = Scenario { seed: Some(seed), fingerprint: None, ..base.without_timeline() };
+    let declared =
+        Scenario { seed: Some(seed), fingerprint: None, saved_by: None, ..base.without_timeline() };
     let base = &*declared.with_members();
     let names = ScenarioNames::new(base, cluster);
     if section.faults.is_empty() {

@@ -230,7 +230,8 @@ fn generate(
     choose_fault_kinds(&mut section, base, cluster)?;
 
     // Removing the timeline also removes the topics and group members that its steps create.
-    let declared = Scenario { seed: Some(seed), fingerprint: None, ..base.without_timeline() };
+    let declared =
+        Scenario { seed: Some(seed), fingerprint: None, saved_by: None, ..base.without_timeline() };
     let base = &*declared.with_members();
     let names = ScenarioNames::new(base, cluster);
 

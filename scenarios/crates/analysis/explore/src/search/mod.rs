@@ -361,6 +361,8 @@ impl Searcher<'_> {
             if self.options.is_cold_start { None } else { ProcessCache::new().ok().map(Arc::new) };
         let options = ApplicationOptions { needs_all_topics, ..self.shortcuts.clone() };
         let trial = self.run_with_fallback(&self.base, options, &|| false);
+        // Only this run can be the saved one. The others have more faults, or take shortcuts.
+        self.base.fingerprint = None;
         Trial { has_shortcuts: false, ..trial.expect("the run is never discarded") }
     }
 
@@ -503,7 +505,8 @@ impl Searcher<'_> {
         (self.options.on_phase)("confirming the result from a cold start");
         let cancellation = self.shortcuts.cancellation.extended_by(CONFIRMATION_TIME);
         let options = ApplicationOptions { is_exact: true, cancellation, ..self.shortcuts.clone() };
-        let replay = self.run_with_fallback(&trial.scenario, options, &|| false);
+        let replay =
+            self.run_with_fallback(&record::unsaved(trial.scenario.clone()), options, &|| false);
         let note = match replay.filter(|replay| !was_cancelled(&replay.run)) {
             Some(replay) if replay.run.verdict >= trial.run.verdict => return replay,
             Some(_) => {

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use render::search::{PointOutcome, Search, TriedPoint};
 use report::batch::SweptRun;
 use report::run::Verdict;
-use scenario::Scenario;
+use scenario::{Scenario, record};
 
 use super::follow_ups::FollowUps;
 use super::points::{Point, application_of};
@@ -56,8 +56,7 @@ impl Searcher<'_> {
                 match outcome {
                     PointOutcome::Passed | PointOutcome::PassedAfterCrash => {
                         passed.push(SweptRun::from(&trial.run));
-                        let scenario =
-                            Scenario { seed: None, fingerprint: None, ..trial.scenario.clone() };
+                        let scenario = record::unsaved(trial.scenario.clone());
                         next.extend(follow_ups.after(&point, &scenario, trial.report()));
                     }
                     PointOutcome::Failed | PointOutcome::Inconclusive

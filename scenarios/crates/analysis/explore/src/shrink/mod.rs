@@ -18,7 +18,9 @@ use std::path::PathBuf;
 use broker::topic_names::is_internal;
 use cluster::Cluster;
 use machine::Duration;
+use report::replay::SavedRun;
 use report::rule::Rule;
+use report::run::InconclusiveKind;
 
 use report::apache_build::ApacheBuild;
 use report::known::ViolationKind;
@@ -50,6 +52,8 @@ pub struct ShrunkScenario {
     pub steps: (usize, usize),
     /// The number of runs that shrinking took.
     pub runs: u64,
+    /// How the original run compares with the one that its file has saved.
+    pub saved_run: Option<SavedRun>,
 }
 
 /// The progress of shrinking, for display.
@@ -157,8 +161,8 @@ pub fn shrink_on(
         process_cpu_seconds: first.statistics.cpu_seconds,
         best: best.clone(),
         violation,
-        fingerprint: first.fingerprint,
-        apache: first.apache,
+        fingerprint: first.fingerprint.clone(),
+        apache: first.apache.clone(),
         preserve,
         effective_steps: Vec::new(),
         is_interrupted: false,
@@ -194,28 +198,31 @@ pub fn shrink_on(
     if let Some(issue) = violation.kind.known() {
         description += &format!(" (known: {})", issue.name);
     }
-    let scenario =
-        Scenario { description, seed: Some(seed), fingerprint: Some(fingerprint), apache, ..best };
-    Ok(ShrunkScenario { scenario, violation, steps, runs })
+    let scenario = record::saved(Scenario { description, ..best }, seed, Some(fingerprint), apache);
+    Ok(ShrunkScenario { scenario, violation, steps, runs, saved_run: first.saved_run })
 }
 
 fn nothing_to_shrink(file: &str, run: &Run, preserve: Preserve<'_>) -> ScenarioError {
     let subject = format!("the run with seed {}", run.seed);
+    let help = |otherwise| run.difference_from_saved().unwrap_or(otherwise).to_owned();
     if let Some(Violation { invariant, message, .. }) =
         run.violations.iter().find(|violation| violation.is_file_error())
     {
         let message = format!(
             "{subject} fails because of {invariant}, which shrinking cannot remove: {message}"
         );
-        return ScenarioError::in_file(file, message).with_help("fix the cluster's files");
+        return ScenarioError::in_file(file, message).with_help(help("fix the cluster's files"));
     }
     let result = match (preserve, run.inconclusive_reasons.first()) {
         (Preserve::Id(id), _) => format!("does not fail with `{id}`"),
+        (_, Some(reason)) if reason.kind == InconclusiveKind::SavedRunDiffers => {
+            "is inconclusive".to_owned()
+        }
         (_, Some(reason)) => format!("is inconclusive ({reason})"),
         (_, None) => "does not fail".to_owned(),
     };
     ScenarioError::in_file(file, format!("{subject} {result}, so there is nothing to shrink"))
-        .with_help("pass the --seed of a failing run")
+        .with_help(help("pass the --seed of a failing run"))
 }
 
 struct Shrinker<'a> {

@@ -11,4 +11,5 @@ pub(crate) mod metadata_loss;
 pub(crate) mod read_back;
 pub(crate) mod recovery;
 pub(crate) mod recovery_exemption;
+pub(crate) mod saved_run;
 pub(crate) mod verdict;

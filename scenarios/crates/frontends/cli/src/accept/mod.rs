@@ -88,6 +88,9 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, CommandError> {
     target.select_engine(&mut loaded)?;
     loaded.warn_of_settings_not_simulated();
     let runs = run_seeds(&loaded, &seeds);
+    for run in &runs {
+        run.saved_run.iter().for_each(|saved| terminal::print_saved_run(&run.scenario, saved));
+    }
     if report_other_failure(&runs) {
         return Ok(Exit::Fail);
     }

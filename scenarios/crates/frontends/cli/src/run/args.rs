@@ -74,8 +74,8 @@ pub struct RunArgs {
     pub deny: DenyArgs,
     #[command(flatten)]
     pub engine: EngineArgs,
-    /// Verify determinism by running each seed twice. Exit with 4 if the runs differ, or if a saved
-    /// run no longer matches its fingerprint
+    /// Verify determinism by running each seed twice. Exit with 4 if the runs differ, or if the
+    /// simulator no longer replays a saved run
     #[arg(long)]
     pub twice: bool,
     #[command(flatten)]
@@ -122,9 +122,9 @@ impl RunArgs {
         self.target.each_variant().len() > 1 && !(self.json || self.quiet || self.chaos)
     }
 
-    /// Whether the output is the short report of a single run.
-    pub fn prints_short_report(&self) -> bool {
-        self.total_runs() == 1 && !(self.json || self.quiet || self.verbose)
+    /// Whether the output is the report of a single run.
+    pub fn prints_report(&self) -> bool {
+        self.total_runs() == 1 && !(self.json || self.quiet)
     }
 
     /// The number of runs per scenario.

@@ -145,11 +145,12 @@ impl RunOutput {
     }
 
     fn print_run(&mut self, finished: &FinishedRun) -> bool {
-        let FinishedRun { run, saved_fingerprint, .. } = finished;
-        if let Some(saved) = saved_fingerprint {
-            self.compare_with_saved(run, saved);
+        let run = &finished.run;
+        if let Some(saved) = &run.saved_run
+            && (saved.difference().is_none() || !self.jobs.args.prints_report())
+        {
+            self.progress.suspend(|| terminal::print_saved_run(&run.title(), saved));
         }
-
         self.batch.add_run(run);
         let args = &self.jobs.args;
         if args.compares_variants() {
@@ -186,22 +187,6 @@ impl RunOutput {
     pub fn print_result(&mut self, text: &str) {
         self.has_printed_result = true;
         self.progress.suspend(|| terminal::print(text));
-    }
-
-    fn compare_with_saved(&mut self, run: &Run, saved: &str) {
-        let Run { scenario, fingerprint, .. } = run;
-        let text = if fingerprint == saved {
-            format!("{scenario} matches the saved run (fingerprint {saved})\n")
-        } else {
-            let warning = terminal::stderr_style().paint(Paint::Warning, "warning:");
-            format!(
-                "{warning} {scenario} does not match the saved run: its fingerprint is \
-                 {fingerprint}, expected {saved}\nhelp: the scenario, its cluster or rehearsal \
-                 changed after the run was saved. If this is intended, remove `fingerprint` from \
-                 the file\n"
-            )
-        };
-        self.progress.suspend(|| terminal::print_to_stderr(&text));
     }
 
     /// Marks the results as incomplete because the command was interrupted.

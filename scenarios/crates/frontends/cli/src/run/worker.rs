@@ -9,6 +9,7 @@ use logging::Logger;
 use machine::Instant;
 use monitoring::Rules;
 use render::{compare, text};
+use report::replay::Replay;
 use report::run::{
     Expectation, ExpectationKind, ExpectationStatus, InconclusiveKind, Run, Statistics, Verdict,
 };
@@ -74,8 +75,6 @@ pub struct RejectedScenario {
 /// A finished run, with the data needed to print it.
 pub struct FinishedRun {
     pub run: Run,
-    /// The recorded fingerprint, if the scenario is a saved run and no option alters it.
-    pub saved_fingerprint: Option<String>,
     /// With `--save`: the scenario file that replays the run.
     pub record: Option<String>,
     /// With `--trace`: the event trace.
@@ -131,13 +130,6 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
     if args.twice {
         run = with_replay(run, &case);
     }
-    let mut saved_fingerprint = None;
-    // The point at which a run reaches the memory limit is not determined by its seed.
-    if !run.has_exceeded_memory() {
-        if is_as_saved(args, loaded, seed) {
-            saved_fingerprint = loaded.scenario.fingerprint.clone();
-        }
-    }
 
     if let Some(warning) = loaded.scope().and_then(|scope| scope.warning()) {
         run.warnings.push(warning);
@@ -161,7 +153,7 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
 
     // Re-runs on Apache's code are slow, so they are left to `explain`.
     if loaded.engine.is_model() && args.total_runs() == 1 && (!args.quiet || args.html.is_some()) {
-        if args.prints_short_report() {
+        if args.prints_report() && !args.verbose {
             preview(text::result(&run, &terminal::stdout_style()));
         }
         let subjects = run.leading_subjects();
@@ -184,28 +176,24 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
         metrics = Some(monitoring::time_series(scraped, &exporter));
     }
 
-    FinishedRun { run, saved_fingerprint, record, trace, metrics }
+    FinishedRun { run, record, trace, metrics }
 }
 
-/// Runs the case again. If the two runs differ, the result says where, and cannot pass.
+/// Runs the case again. If the result differs from this run or from the saved one, the run says so,
+/// and cannot pass.
 pub fn with_replay(run: Run, case: &Case<'_>) -> Run {
     // The point at which a run reaches the memory limit is not determined by its seed.
     if run.has_exceeded_memory() {
         return run;
     }
-    let Some(difference) = compare::first_difference(&run, &case.run()) else { return run };
-    let message = format!("two runs with seed {} differ: {difference}", run.seed);
+    let message = match (compare::first_difference(&run, &case.run()), &run.saved_run) {
+        (Some(difference), _) => format!("two runs with seed {} differ: {difference}", run.seed),
+        (None, Some(saved)) if saved.replay == Replay::SimulatorChanged => {
+            format!("seed {} does not repeat the saved fingerprint {}", run.seed, saved.fingerprint)
+        }
+        (None, _) => return run,
+    };
     run.with_finding(Finding::Inconclusive(InconclusiveKind::NotDeterministic.with(message)))
-}
-
-/// Whether this is the run that the scenario file has recorded, with no option that alters it.
-fn is_as_saved(args: &RunArgs, loaded: &LoadedScenario, seed: u64) -> bool {
-    loaded.scenario.seed == Some(seed)
-        && !args.chaos
-        && loaded.deny.is_empty()
-        && loaded.scenario.apache.is_some() == loaded.apache.is_some()
-        && loaded.kafka_variant.is_none()
-        && args.target.files().is_empty()
 }
 
 /// `sometimes` applies to a set of runs, so a single run that misses a point only gets a warning.

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use explore::shrink::Preserve;
 use report::batch::{Batch, SweptRun};
 use report::style::{escape_control_chars, pluralize};
-use scenario::{Scenario, plan, record};
+use scenario::{Scenario, record};
 
 use super::jobs::Sweep;
 use crate::error::CommandError;
@@ -101,13 +101,10 @@ impl<'a> Findings<'a> {
         id: &str,
     ) -> Result<Scenario, CommandError> {
         let LoadedScenario { scenario, cluster, engine, .. } = loaded;
-        Ok(Scenario {
-            description: id.to_owned(),
-            seed: Some(run.seed),
-            fingerprint: Some(run.fingerprint.clone()),
-            apache: engine.prepare(&plan::make_plan(scenario, cluster, run.seed), cluster)?,
-            ..record::standalone(scenario, cluster, self.sweep.target.files())
-        })
+        let apache = engine.prepare(loaded.case(run.seed).plan(), cluster)?;
+        let mut scenario = record::standalone(scenario, cluster, self.sweep.target.files());
+        scenario.description = id.to_owned();
+        Ok(record::saved(scenario, run.seed, Some(run.fingerprint.clone()), apache))
     }
 
     fn save(&mut self, name: &str, scenario: &Scenario) -> Result<PathBuf, CommandError> {

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use report::batch::SweptRun;
+use report::replay::SIMULATION_REVISION;
 use runner::RunObserver;
 
 use super::SweepArgs;
@@ -141,16 +142,17 @@ impl Sweep {
     #[cfg(feature = "fleet")]
     pub fn digest(&self) -> String {
         let scenarios: String = self.scenarios.iter().map(digest).collect();
+        // Workers also exchange results, whose format can differ between versions.
         let version = env!("CARGO_PKG_VERSION");
         hash(&format!("{version} {:?} {scenarios}", self.seeds))
     }
 }
 
-/// A hash of all inputs that determine a scenario's runs, except the simulator version.
+/// A hash of all inputs that determine a scenario's runs, and of the simulation revision.
 pub fn digest(loaded: &LoadedScenario) -> String {
     let apache = loaded.apache.as_ref().map(ToString::to_string).unwrap_or_default();
     hash(&format!(
-        "{}\n{:?} {:?} {:?}{apache}",
+        "{SIMULATION_REVISION} {}\n{:?} {:?} {:?}{apache}",
         loaded.scenario.to_toml(),
         loaded.scope(),
         loaded.cluster,
