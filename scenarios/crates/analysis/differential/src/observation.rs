@@ -13,6 +13,7 @@ use kafka_wire::release::KafkaRelease;
 use kafka_wire::topic_names;
 use kraft::metadata::{MetadataDelta, MetadataImage};
 use report::rule::Rule;
+use report::run::{InconclusiveKind, InconclusiveReason};
 use report::run::{Run, Verdict};
 use report::time::Micros;
 use runner::Case;
@@ -197,6 +198,27 @@ impl Observation {
         };
         let run = Case::of_plan(plan.clone(), cluster).on(engine).run_with(&mut callbacks);
         observer.finish(&run)
+    }
+
+    /// Adds the findings of a simulated run that concern its inputs, and therefore any run of its
+    /// scenario: the cluster's files, and whether it is still the saved run.
+    pub fn add_findings_about_inputs(&mut self, run: &Run) {
+        for error in run.violations.iter().rev().filter(|violation| violation.is_file_error()) {
+            let (invariant, message) = (error.invariant.to_string(), error.message.clone());
+            if self.failures.iter().all(|failure| failure.invariant != invariant) {
+                self.failures
+                    .insert(0, Failure { invariant, message, expectation: None, known: None });
+            }
+            self.verdict = Verdict::Fail;
+        }
+        for InconclusiveReason { kind, message, .. } in &run.inconclusive_reasons {
+            if matches!(kind, InconclusiveKind::UnknownInput | InconclusiveKind::SavedRunDiffers)
+                && !self.inconclusive_reasons.contains(message)
+            {
+                self.inconclusive_reasons.push(message.clone());
+                self.verdict = self.verdict.max(Verdict::Inconclusive);
+            }
+        }
     }
 
     /// The facts about each subject, in order.

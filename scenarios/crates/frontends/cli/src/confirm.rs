@@ -14,6 +14,7 @@ use differential::recording::RealRecording;
 use differential::reproducible::{self, Unreproducible};
 use explore::parallel::in_parallel;
 use indicatif::ProgressBar;
+use report::batch::Batch;
 use report::run::Verdict;
 use scenario::kafka_variant::KafkaVariant;
 use scenario::plan::{self, Plan};
@@ -121,6 +122,12 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, CommandError> {
     }
     let record_file = outputs.optional(args.record.as_deref(), Kind::Recording)?;
 
+    // The runs below adapt the plan to real Kafka, so only this one can be the saved run.
+    let as_written = loaded.case(seed).run();
+    if let Some(saved) = &as_written.saved_run {
+        terminal::print_saved_run(&loaded.title(), saved);
+    }
+
     let mut plan = plan::make_plan(&loaded.scenario, &loaded.cluster, seed);
     // If the user requested an exact release, the scenario's expectations apply even if they were
     // written for another version.
@@ -155,8 +162,9 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, CommandError> {
         file.write(recordings.iter().map(RealRecording::to_line).collect::<String>())
     });
 
-    let mut exit = Exit::Pass;
-    for recording in &recordings {
+    let mut batch = Batch::new(true);
+    for mut recording in recordings {
+        recording.run.add_findings_about_inputs(&as_written);
         let mut plan = plan.clone();
         recording.run.pin_replicas(&mut plan);
         let on_progress = |done, all| progress.set_message(format!("{done} of {all} simulations"));
@@ -166,34 +174,33 @@ fn confirm_scenario(args: &ConfirmArgs) -> Result<Exit, CommandError> {
         progress.finish_and_clear();
 
         let (text, comparison) =
-            differential::text::side_by_side(recording, &simulated, &terminal::stdout_style());
+            differential::text::side_by_side(&recording, &simulated, &terminal::stdout_style());
+        let real = recording.run.verdict;
+        let is_confirmed =
+            comparison.agreement == Agreement::Same && !comparison.matches[0].is_unconfirmed;
+        let verdict = real.max(Verdict::of(false, !is_confirmed));
+        batch.add_concluded("confirm", verdict, text.clone());
         if args.json {
             let RealRecording { scenario, kafka, seed, run, .. } = recording;
             let result = json!({
                 "scenario": scenario,
                 "kafka_version": kafka,
                 "seed": seed,
-                "real_verdict": run.verdict,
+                "verdict": verdict,
+                "real_verdict": real,
+                "real_failures": run.failures,
+                "inconclusive_reasons": run.inconclusive_reasons,
+                "saved_run": as_written.saved_run,
                 "comparison": comparison,
             });
             terminal::print_json(ObjectType::Confirm, &result);
         } else {
             terminal::print(&text);
         }
-
-        if recording.run.verdict == Verdict::Fail {
-            exit = Exit::Fail;
-        } else if exit == Exit::Pass
-            && (recording.run.verdict != Verdict::Pass
-                || comparison.agreement != Agreement::Same
-                || comparison.matches[0].is_unconfirmed)
-        {
-            exit = Exit::Inconclusive;
-        }
     }
 
     recorded?;
-    Ok(exit)
+    Ok(Exit::from(&batch))
 }
 
 /// The real Kafka release to run the scenario on.

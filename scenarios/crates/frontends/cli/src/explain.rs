@@ -9,6 +9,8 @@ use explore::diagnosis;
 use explore::shrink;
 use machine::{Duration, Instant};
 use render::explain::Explanation;
+use render::text;
+use report::batch::Batch;
 use report::rule::Rule;
 use report::run::Run;
 use runner::Case;
@@ -52,7 +54,9 @@ Examples:
   rehearsal explain committed-record-lost hanging-transaction
 
   # List all diagnostic codes, invariants and known issues
-  rehearsal explain";
+  rehearsal explain
+
+For a run, the exit code is that of `rehearsal run`.";
 
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
@@ -105,35 +109,53 @@ fn explain_run(file: Option<&str>, args: &ExplainArgs) -> Result<Exit, CommandEr
     let case = loaded.case(seed);
     let viewer = Viewer::new(&args.views, &case, args.at, args.json)?;
     if !args.views.show.is_empty() {
-        return viewer.print().map(|()| Exit::Pass);
+        let run = viewer.print()?;
+        terminal::print_to_stderr(&text::verdict_and_reasons(&run, &terminal::stderr_style()));
+        return Ok(Exit::from(&Batch::from(&run)));
     }
 
+    let run = case.run();
     let is_random = args.run.chaos || loaded.scenario.fingerprint.is_some();
     let mut smaller = None;
     if is_random && loaded.engine.is_model() && args.at.is_none() {
-        smaller = shrunk(&loaded, args.run.target.files(), seed);
+        smaller = shrunk(&loaded, args.run.target.files(), &run);
     }
-
-    let run = run_with_diagnosis(&smaller.as_ref().unwrap_or(&loaded).case(seed), args.at);
-    match Explanation::of(&run, args.at.map(Duration::as_micros)) {
-        explanation if args.json => terminal::print_json(
-            ObjectType::Explanation,
-            &serde_json::json!({ "explanation": explanation }),
-        ),
-        Some(explanation) => terminal::print(&explanation.render(&terminal::stdout_style())),
-        None => terminal::print("Nothing to explain: the run had no outages or failures.\n"),
+    let explained = match &smaller {
+        Some(smaller) => diagnosed(smaller.case(seed).run(), &smaller.case(seed), args.at),
+        None => diagnosed(run.clone(), &case, args.at),
     };
+
+    let explanation = Explanation::of(&explained, args.at.map(Duration::as_micros));
+    if args.json {
+        let object = serde_json::json!({
+            "verdict": run.verdict,
+            "violations": run.violations,
+            "inconclusive_reasons": run.inconclusive_reasons,
+            "build": run.build,
+            "saved_run": run.saved_run,
+            "explanation": explanation,
+        });
+        terminal::print_json(ObjectType::Explanation, &object);
+    } else {
+        let style = terminal::stdout_style();
+        terminal::print(&text::verdict_and_reasons(&run, &style));
+        if let Some(explanation) = explanation {
+            terminal::print(&explanation.render(&style));
+        } else if run.verdict.is_pass() {
+            terminal::print("Nothing to explain: the run had no outages or failures.\n");
+        }
+    }
     if let Some(at) = args.at {
         viewer.print_state(Instant::ZERO + at);
     }
-    Ok(Exit::Pass)
+    Ok(Exit::from(&Batch::from(&run)))
 }
 
 /// Shrinks a run with random faults to a minimal scenario. Returns `None` if the run violates no
 /// invariant or cannot be shrunk.
-fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], seed: u64) -> Option<LoadedScenario> {
-    let first = loaded.case(seed).run().main_violation()?.clone();
-    if first.is_about_outages() || first.invariant == Rule::Expect {
+fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], run: &Run) -> Option<LoadedScenario> {
+    let first = run.main_violation()?;
+    if matches!(first.invariant, Rule::Outage | Rule::Expect | Rule::FileError(_)) {
         return None;
     }
 
@@ -142,7 +164,7 @@ fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], seed: u64) -> Option<Loade
         &loaded.scenario,
         &loaded.cluster,
         files,
-        seed,
+        run.seed,
         shrink::Preserve::MainViolation,
         &mut |_| std::ops::ControlFlow::Continue(()),
     )
@@ -168,8 +190,7 @@ fn shrunk(loaded: &LoadedScenario, files: &[PathBuf], seed: u64) -> Option<Loade
     })
 }
 
-fn run_with_diagnosis(case: &Case<'_>, at: Option<Duration>) -> Run {
-    let mut run = case.run();
+fn diagnosed(mut run: Run, case: &Case<'_>, at: Option<Duration>) -> Run {
     let subject = Explanation::subject(&run, at.map(Duration::as_micros));
     diagnosis::diagnose(&mut run, subject.as_slice(), case);
     run

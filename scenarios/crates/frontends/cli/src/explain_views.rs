@@ -148,7 +148,7 @@ impl<'a> Viewer<'a> {
     }
 
     /// Runs the plan and prints the views.
-    pub fn print(&self) -> Result<(), CommandError> {
+    pub fn print(&self) -> Result<Run, CommandError> {
         let mut lines = Vec::new();
         let mut on_log = |record: &Record<'_>| lines.extend(self.select(record));
         let has_partitions = !self.args.partition.is_empty();
@@ -192,7 +192,7 @@ impl<'a> Viewer<'a> {
         if self.shows(View::State) {
             self.print_state(self.at.unwrap_or(*self.filter.period.end()));
         }
-        Ok(())
+        Ok(run)
     }
 
     /// Steps, outages and violations are shown for every node, because they are the context. So are
