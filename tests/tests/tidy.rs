@@ -644,6 +644,57 @@ fn files_have_a_module_comment_and_fit_in_100_columns() {
     assert_none("badly formatted files", offenders);
 }
 
+/// The lines of product code, each with its location. Unit tests come last in a file.
+fn product_lines() -> Vec<(String, String)> {
+    let mut lines = Vec::new();
+    for directory in ["reports", "scenarios/crates"] {
+        for path in files(&root().join(directory), ".rs") {
+            let (name, text) = (relative_path(&path), read(&path));
+            if !name.contains("tests") {
+                let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+                lines.extend(
+                    code(product).map(|(line, text)| (format!("{name}:{line}"), text.to_owned())),
+                );
+            }
+        }
+    }
+    lines
+}
+
+/// `Verdict::Pass` is public, so that users' tests can compare with it. Our code only matches it.
+#[test]
+fn only_the_verdict_module_constructs_a_pass() {
+    let constructs = |line: &str| {
+        line.split("Verdict::Pass")
+            .skip(1)
+            .any(|rest| !rest.starts_with(" =>") && !rest.starts_with(" if "))
+            || line.contains("use Verdict::")
+    };
+    let mut found = product_lines();
+    found.retain(|(place, line)| {
+        constructs(line) && !place.starts_with("reports/report/src/verdict.rs")
+    });
+    assert_none(
+        "use `Verdict::of` or `is_pass`",
+        found.into_iter().map(|(place, _)| place).collect(),
+    );
+}
+
+#[test]
+fn rules_are_not_compared_by_name() {
+    let compares = |line: &str| {
+        ["invariant", "rule", ".id"].iter().any(|subject| {
+            [" == \"", " != \"", ".as_str() =="]
+                .iter()
+                .any(|rest| line.contains(&format!("{subject}{rest}")))
+        })
+    };
+    let mut found = product_lines();
+    found
+        .retain(|(place, line)| compares(line) && !place.starts_with("reports/report/src/rule.rs"));
+    assert_none("compare with a `Rule`", found.into_iter().map(|(place, _)| place).collect());
+}
+
 #[test]
 fn there_are_no_placeholders_or_suppressed_lints() {
     let forbidden = [

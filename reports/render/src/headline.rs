@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use report::rule::Rule;
-use report::run::{Outage, Run, Symptom, Verdict, Work};
+use report::run::{Outage, Run, Symptom, Work};
 use report::service::QuorumKind;
 use report::style::{first_names, format_length, format_seconds, group_digits, pluralize};
 use report::subject::Subject;
@@ -77,9 +77,9 @@ pub fn headline(run: &Run) -> String {
     {
         if !run.has_guests {
             sentences.push("The cluster stayed available.".to_owned());
-        } else if run.verdict == Verdict::Pass && run.apache.is_some() {
+        } else if run.verdict.is_pass() && run.apache.is_some() {
             sentences.push("No program exited with an unexpected code.".to_owned());
-        } else if run.verdict == Verdict::Pass {
+        } else if run.verdict.is_pass() {
             sentences.push("No guest failed.".to_owned());
         }
     }

@@ -115,7 +115,7 @@ impl VariantTable {
 
     pub fn render(&self, title: &str, style: &Style) -> String {
         let mut rows = vec![self.row("verdict", &|_, VariantColumn { verdicts, .. }| {
-            let worst = verdicts.iter().copied().max().unwrap_or(Verdict::Pass);
+            let worst = verdicts.iter().copied().max().expect("a column without runs has no cells");
             let count = verdicts.iter().filter(|verdict| **verdict == worst).count();
             in_runs(&verdict_text(worst, &Style::default()), count, verdicts.len())
         })];

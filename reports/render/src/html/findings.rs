@@ -2,7 +2,7 @@
 //! wording as the terminal report.
 
 use report::rule::Rule;
-use report::run::{Run, Verdict};
+use report::run::Run;
 
 use crate::diagnosis_rows::{CAUSE, cause_rows, mitigation_rows};
 use crate::impact_rows::main_impact_rows;
@@ -78,7 +78,7 @@ fn headline(run: &Run) -> String {
     }
 
     sentences.push(crate::headline::headline(run));
-    if run.verdict == Verdict::Pass
+    if run.verdict.is_pass()
         && let Some(application) = &run.application
     {
         sentences.push(sentence(&application.summary));

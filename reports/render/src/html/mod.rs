@@ -253,9 +253,9 @@ impl HtmlReport<'_> {
         let word = word(run.verdict);
         let name = escape(&run.title());
         // A bare "Passed" would be confusing above a headline about an outage.
-        let outage = if run.verdict == Verdict::Pass { run.impact.outages.first() } else { None };
+        let outage = if run.verdict.is_pass() { run.impact.outages.first() } else { None };
         let meaning = match outage {
-            _ if run.verdict == Verdict::Pass && !run.accepted.is_empty() => {
+            _ if run.verdict.is_pass() && !run.accepted.is_empty() => {
                 ": the scenario accepts a known issue"
             }
             Some(Outage { expected: Some(_), .. }) => ": the scenario expects this outage",

@@ -163,13 +163,13 @@ impl AlertReport {
         }
 
         let worst = outages.iter().map(|outage| outage.detection).min();
-        let (verdict, result) = match (worst, unknowns.first()) {
-            (Some(Detection::Silent), _) => (Verdict::Fail, summarize(&outages)),
-            (Some(Detection::Unknown), _) => (Verdict::Inconclusive, summarize(&outages)),
-            (None, _) => (Verdict::Inconclusive, "No outage has tested the rules.".to_owned()),
-            (_, Some(unknown)) => (Verdict::Inconclusive, format!("Alerts fire, but {unknown}.")),
-            (Some(Detection::Alerted), None) => (Verdict::Pass, summarize(&outages)),
+        let result = match (worst, unknowns.first()) {
+            (None, _) => "No outage has tested the rules.".to_owned(),
+            (Some(Detection::Alerted), Some(unknown)) => format!("Alerts fire, but {unknown}."),
+            (Some(_), _) => summarize(&outages),
         };
+        let is_proven = worst == Some(Detection::Alerted) && unknowns.is_empty();
+        let verdict = Verdict::of(worst == Some(Detection::Silent), !is_proven);
         self.gate = Some(AlertGate { verdict, reason: reason + &result });
     }
 

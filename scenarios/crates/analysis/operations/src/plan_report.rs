@@ -84,13 +84,7 @@ impl OperationReport {
             && self.states.lost_tolerance.is_empty()
             && self.capacity.first_problem().is_none()
             && self.fault_free().is_safe();
-        if !is_safe {
-            Verdict::Fail
-        } else if inconclusive.is_empty() {
-            Verdict::Pass
-        } else {
-            Verdict::Inconclusive
-        }
+        Verdict::of(!is_safe, !inconclusive.is_empty())
     }
 
     /// Reports how the result depends on the catch-up time and the DNS cache, if they are unknown.

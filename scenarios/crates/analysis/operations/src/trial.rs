@@ -5,7 +5,7 @@ use explore::runbook::{DUAL_WRITE, FINALIZE, FINISHED, Operation, Runbook, Safeg
 use machine::Duration;
 use report::impact::Impact;
 use report::known::ViolationKind;
-use report::run::{Run, StepEffect, Verdict};
+use report::run::{Run, StepEffect};
 use report::style::format_length;
 use report::style::pluralize;
 use report::time::Micros;
@@ -348,7 +348,7 @@ impl<'a> Trials<'a> {
                 self.target.resolve(&outcome.scenario).expect("the scenario has already run");
             let run =
                 Case::new(&outcome.scenario, &cluster, outcome.seed).ignoring_cluster_files().run();
-            if run.verdict != Verdict::Pass {
+            if !run.verdict.is_pass() {
                 let length = longest_outage(&run);
                 let violations = run.violations.iter().map(|violation| match length {
                     // Each wait is short, or the outcome would not have been safe.

@@ -233,7 +233,8 @@ impl Answer {
                 .collect(),
             seeds: (*question.seeds.start(), *question.seeds.end()),
             observed_seconds: experiment.observed_for.as_micros() / 1_000_000,
-            verdict: Verdict::Pass,
+            // Until the scenario of the answer has run.
+            verdict: Verdict::Inconclusive,
             scenario: String::new(),
             parsed: Scenario::default(),
         }

@@ -5,7 +5,7 @@ use render::search::Search;
 use report::style::Style;
 
 use crate::seeds::seeds_to_run;
-use crate::{FailureKind, Scenario, ScenarioFailure, TargetCluster, Verdict};
+use crate::{FailureKind, Scenario, ScenarioFailure, TargetCluster};
 
 impl Scenario {
     /// Tests the scenario's application at each injection point, as `rehearsal test` does,
@@ -13,7 +13,7 @@ impl Scenario {
     /// feature `application`. See `scenarios/examples/rdkafka-service` for a complete test.
     ///
     /// # Errors
-    /// [`FailureKind::Search`] if the verdict is not [`Verdict::Pass`], and
+    /// [`FailureKind::Search`] if the verdict is not [`crate::Verdict::Pass`], and
     /// [`FailureKind::Invalid`] if the scenario has no application or is invalid for its cluster.
     pub fn search(&self) -> Result<Search, ScenarioFailure> {
         let engine = self.engine(&self.cluster()?)?;
@@ -22,7 +22,7 @@ impl Scenario {
         let target = imported.map_or(TargetCluster::FromScenario, TargetCluster::from);
         let options = SearchOptions { seed, ..SearchOptions::on_engine(engine) };
         let found = search(&self.scenario, &target, &options)?;
-        if found.verdict == Verdict::Pass {
+        if found.verdict.is_pass() {
             return Ok(found);
         }
         let text = found.render(false, &Style::default());

@@ -78,9 +78,7 @@ impl ScenarioFailure {
         match &self.kind {
             FailureKind::Run(run) => Some(run),
             #[cfg(feature = "application")]
-            FailureKind::Search(search) => {
-                Some(&search.run).filter(|run| run.verdict != Verdict::Pass)
-            }
+            FailureKind::Search(search) => Some(&search.run).filter(|run| !run.verdict.is_pass()),
             _ => None,
         }
     }

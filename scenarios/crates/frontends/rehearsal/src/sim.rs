@@ -4,7 +4,7 @@ use std::panic::Location;
 use std::time::Duration;
 
 use machine::Instant;
-use report::run::{Run, Verdict};
+use report::run::Run;
 use runner::interactive::{InteractiveRun, StopCondition};
 use scenario::action::ActionKind;
 use scenario::build::{self, Builder, ConditionArg, Nodes, Step};
@@ -185,11 +185,7 @@ impl Sim {
             SimState::Failed(failure) => return Err(failure),
             SimState::Concluded => unreachable!("a run is concluded once"),
         };
-        if run.verdict == Verdict::Pass {
-            Ok(run)
-        } else {
-            Err(ScenarioFailure::of_run(&self.case, run))
-        }
+        if run.verdict.is_pass() { Ok(run) } else { Err(ScenarioFailure::of_run(&self.case, run)) }
     }
 
     #[track_caller]

@@ -231,7 +231,7 @@ impl Trial {
     }
 
     fn has_worked(&self) -> bool {
-        self.run.verdict == Verdict::Pass || self.lacks_only_contract()
+        self.run.verdict.is_pass() || self.lacks_only_contract()
     }
 
     fn has_worked_like(&self, baseline: &Self) -> bool {
@@ -494,7 +494,7 @@ impl Searcher<'_> {
 
     /// Repeats a run that did not pass without shortcuts, so that its scenario replays it.
     fn confirm(&mut self, mut trial: Trial) -> Trial {
-        if trial.run.verdict == Verdict::Pass
+        if trial.run.verdict.is_pass()
             || !trial.has_shortcuts
             || was_cancelled(&trial.run)
             || self.application.process.has_real_clock

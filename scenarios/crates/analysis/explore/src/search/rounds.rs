@@ -130,7 +130,7 @@ impl Searcher<'_> {
 
     fn outcome(&self, point: &Point, trial: &Trial, first: &Trial) -> PointOutcome {
         let report = trial.report();
-        let has_passed = trial.run.verdict == Verdict::Pass
+        let has_passed = trial.run.verdict.is_pass()
             || trial.lacks_only_contract() && first.lacks_only_contract();
         if !self.options.denies_known && trial.library_bug().is_some() {
             PointOutcome::StalledByLibrary

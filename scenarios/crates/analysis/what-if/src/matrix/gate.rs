@@ -153,13 +153,10 @@ impl BaselineCheck {
                 .iter()
                 .any(|subject| subject.is_placeholder && *subject.name == weakness.subject)
         });
-        let verdict = if is_certain || !overloads.is_empty() {
-            Verdict::Fail
-        } else if !new.is_empty() || !inconclusive_reasons.is_empty() {
-            Verdict::Inconclusive
-        } else {
-            Verdict::Pass
-        };
+        let verdict = Verdict::of(
+            is_certain || !overloads.is_empty(),
+            !new.is_empty() || !inconclusive_reasons.is_empty(),
+        );
         Self {
             verdict,
             new,

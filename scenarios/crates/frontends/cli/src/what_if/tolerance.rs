@@ -176,7 +176,8 @@ pub fn tolerance(
         if let Some(fixes) = &files.fixes {
             write_fixes(fixes, &tolerance)?;
         }
-        (Verdict::Pass, tolerance.render(args.all, &Style::default()))
+        // Without a gate, the analysis states no requirement that could fail.
+        (Verdict::of(false, false), tolerance.render(args.all, &Style::default()))
     };
 
     reports.iter().try_for_each(|(destination, text)| destination.write(text))?;
