@@ -1,5 +1,6 @@
 //! End-to-end tests of the command: its output on stdout and stderr, and its exit codes.
 
+mod agreement;
 mod applications;
 mod chaos;
 mod cluster;
