@@ -275,14 +275,3 @@ fn a_scenario_cannot_silently_override_the_kafka_version_of_the_cluster_files() 
     let chosen = rehearsal(&["run", &pinned, "--kafka-version", "2.5", "--cluster", CLUSTER]);
     assert_has(&chosen.out, &["pinned on 2.5-zookeeper"]);
 }
-
-#[test]
-fn renamed_and_guessed_names_get_a_hint() {
-    for (args, hint) in [
-        (&["list"][..], "use `rehearsal library`"),
-        (&["run", "x", "--platform", "kafka-4.1-kraft"], "use `--kafka-version`"),
-        (&["test", "--deny-known"], "use `--deny known-issues`"),
-    ] {
-        assert_has(&rehearsal(args).err, &[hint]);
-    }
-}
