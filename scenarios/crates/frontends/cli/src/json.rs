@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use serde::Serialize;
 
 /// Incremented when a key is removed or changes its meaning, but not when a key is added.
-const SCHEMA_VERSION: u32 = 1;
+const SCHEMA_VERSION: u32 = 2;
 
 /// The JSON Schema of every line.
 pub const SCHEMA: &str = include_str!("../output.schema.json");
