@@ -4,10 +4,23 @@
 use report::run::Verdict;
 use scenario::action::ActionKind;
 use scenario::plan::{Plan, PlannedStep};
+use scenario::stored_format::{FormatError, check_version};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use crate::observation::{Observation, ObservedStep};
 use crate::reproducible::Unreproducible;
+
+/// Each line has its own format version, because later releases may append to the same file.
+const FORMAT: u32 = 1;
+
+/// A line of a recording file. Without `format`, it has format 1.
+#[derive(Serialize, Deserialize)]
+struct Line<T> {
+    format: Option<u32>,
+    #[serde(flatten)]
+    content: T,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RealRecording {
@@ -58,22 +71,26 @@ impl RealRecording {
 
     /// Serializes the recording as one line of JSON, including the newline.
     pub fn to_line(&self) -> String {
-        serde_json::to_string(self).expect("a recording serializes to JSON") + "\n"
+        let line = Line { format: Some(FORMAT), content: self };
+        serde_json::to_string(&line).expect("a recording serializes to JSON") + "\n"
     }
 
     /// Parses a recording file.
     ///
     /// # Errors
-    /// The number of the first invalid line, and the parse error.
-    pub fn parse_all(text: &str) -> Result<Vec<Self>, String> {
+    /// The number of the first invalid line, and the parse error; or a line has a newer format.
+    pub fn parse_all(text: &str) -> Result<Vec<Self>, FormatError> {
         let mut recordings = Vec::new();
         for (number, line) in (1..).zip(text.lines()) {
             if line.trim().is_empty() {
                 continue;
             }
-            let recording = serde_json::from_str(line)
-                .map_err(|error| format!("line {number} is not a valid recording: {error}"))?;
-            recordings.push(recording);
+            let invalid = |error| {
+                FormatError::Invalid(format!("line {number} is not a valid recording: {error}"))
+            };
+            let header: Line<IgnoredAny> = serde_json::from_str(line).map_err(invalid)?;
+            check_version(header.format.unwrap_or(1), FORMAT)?;
+            recordings.push(serde_json::from_str(line).map_err(invalid)?);
         }
         Ok(recordings)
     }

@@ -22,6 +22,9 @@ pub(super) enum Language {
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct LessonFile {
+    /// It is checked before the rest of the file is read.
+    #[serde(skip_serializing, rename = "format")]
+    _format: Option<u32>,
     pub title: LocalisedText,
     /// The title of the chapter that starts with this lesson.
     pub chapter: Option<LocalisedText>,

@@ -16,6 +16,7 @@ use report::run::Run;
 use report::run_data;
 use runner::{RunObserver, ScrapeOptions, TrafficWindow};
 use scenario::ScenarioError;
+use scenario::stored_format::{FormatError, check_version};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -30,6 +31,14 @@ use file::{
     Challenge, LessonFile, LessonStep, LocalisedText, Picture, Prediction, parse_moves, quoted,
 };
 
+/// The format version of lesson and puzzle files.
+const FORMAT: u32 = 1;
+
+#[derive(Deserialize)]
+struct Header {
+    format: Option<u32>,
+}
+
 /// The two files of a lesson or a puzzle.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct LessonSource {
@@ -41,6 +50,14 @@ pub struct LessonSource {
 
 impl LessonSource {
     fn parse_file<T: DeserializeOwned>(&self) -> Result<T, ScenarioError> {
+        // A newer file may have unknown keys, whose errors would hide the reason.
+        let header: Header = self.deserialize_file()?;
+        check_version(header.format.unwrap_or(1), FORMAT)
+            .map_err(|error| self.error(format!("{error}; {}", FormatError::UPGRADE_HELP)))?;
+        self.deserialize_file()
+    }
+
+    fn deserialize_file<T: DeserializeOwned>(&self) -> Result<T, ScenarioError> {
         let Source { name: path, text } = &self.lesson;
         let file: T = toml::from_str(text).map_err(|error| {
             let span = error.span().unwrap_or_default();

@@ -18,6 +18,9 @@ use crate::playground::{Fork, ManualAction, Playground};
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 struct PuzzleFile {
+    /// It is checked before the rest of the file is read.
+    #[serde(skip_serializing, rename = "format")]
+    _format: Option<u32>,
     title: LocalisedText,
     bug: LocalisedText,
     goal: LocalisedText,

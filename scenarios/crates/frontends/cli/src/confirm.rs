@@ -351,7 +351,8 @@ fn read_recordings(
         |why: String, help| CommandError::unusable_file(&name, format!("`{name}`: {why}"), help);
     let text = std::fs::read_to_string(path).map_err(|error| failed(error.to_string(), None))?;
     let help = "create a recording with `rehearsal confirm --record`";
-    let mut recordings = RealRecording::parse_all(&text).map_err(|why| failed(why, Some(help)))?;
+    let mut recordings = RealRecording::parse_all(&text)
+        .map_err(|error| CommandError::unreadable_format(path, &error, Some(help)))?;
 
     recordings.retain(|recording| recording.is_of(plan) && recording.model == kafka_variant);
     recordings

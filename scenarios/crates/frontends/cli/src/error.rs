@@ -11,6 +11,7 @@ use local_cluster::error::UpError;
 use monitoring::AlertError;
 use operations::PlanError;
 use report::style::Style;
+use scenario::stored_format::FormatError;
 use scenario::{ScenarioError, render_diagnostics};
 use thiserror::Error;
 use what_if::WhatIfError;
@@ -77,6 +78,12 @@ impl CommandError {
         help: Option<&'static str>,
     ) -> Self {
         Self::UnusableFile { file: file.to_owned(), message: message.into(), help }
+    }
+
+    /// `help` is the advice for a file that is invalid, as opposed to newer.
+    pub fn unreadable_format(path: &Path, error: &FormatError, help: Option<&'static str>) -> Self {
+        let name = path.display().to_string();
+        Self::unusable_file(&name, format!("cannot read `{name}`: {error}"), error.help(help))
     }
 
     /// What is printed for this error, as text or as JSON.

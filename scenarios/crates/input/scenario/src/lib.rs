@@ -49,6 +49,7 @@ pub mod record;
 mod scenario_error;
 pub mod schema;
 mod seeds;
+pub mod stored_format;
 mod syntax;
 pub mod target_cluster;
 mod timeline;

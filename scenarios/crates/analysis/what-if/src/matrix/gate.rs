@@ -201,16 +201,9 @@ impl BaselineCheck {
         inconclusive_reasons
     }
 
-    /// Serializes all weaknesses as a baseline: a JSON array with one weakness per line.
+    /// The content of a baseline file that accepts all weaknesses.
     pub fn to_baseline(&self) -> String {
-        let mut all: Vec<&Weakness> = self.known.iter().chain(&self.new).collect();
-        all.sort_by_key(|weakness| (&weakness.losses, &weakness.subject));
-        let mut lines = Vec::new();
-        for weakness in all {
-            let json = serde_json::to_string(weakness).expect("a weakness serializes to JSON");
-            lines.push(format!("\n  {json}"));
-        }
-        format!("[{}\n]\n", lines.join(","))
+        super::baseline::print(self.known.iter().chain(&self.new).collect())
     }
 
     /// Describes a failure type that has no new weakness.

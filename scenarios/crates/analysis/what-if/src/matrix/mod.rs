@@ -2,6 +2,7 @@
 //! [`ToleranceMatrix`] holds the data. Its methods produce the verdict, the text and HTML reports,
 //! and the input to a [`gate::BaselineCheck`].
 
+pub mod baseline;
 mod capacity;
 pub mod gate;
 mod label;

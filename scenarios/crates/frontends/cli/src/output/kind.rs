@@ -8,7 +8,8 @@ use std::io::Read;
 use std::path::Path;
 
 use differential::recording::RealRecording;
-use what_if::matrix::gate::Weakness;
+use scenario::stored_format::FormatError;
+use what_if::matrix::baseline;
 
 /// The SQLite `application_id` of a sweep database.
 pub const DATABASE_ID: i32 = i32::from_be_bytes(*b"RHSL");
@@ -93,6 +94,17 @@ impl Kind {
         (body, self.stamp(body))
     }
 
+    /// Why `path` cannot be updated, if a later release wrote it.
+    pub(super) fn newer_format(self, path: &Path) -> Option<FormatError> {
+        let read = || std::fs::read_to_string(path).ok();
+        let error = match self {
+            Self::Baseline => baseline::parse(&read()?).err(),
+            Self::Recording => RealRecording::parse_all(&read()?).err(),
+            _ => None,
+        };
+        error.filter(|error| matches!(error, FormatError::Newer { .. }))
+    }
+
     /// Whether `path` is an unedited output of this kind.
     pub fn recognises(self, path: &Path) -> bool {
         // A database is recognised by its header, up to the end of the four-byte id.
@@ -103,7 +115,9 @@ impl Kind {
         }
 
         match self {
-            Self::Baseline => serde_json::from_slice::<Vec<Weakness>>(&bytes).is_ok(),
+            Self::Baseline => {
+                str::from_utf8(&bytes).is_ok_and(|text| baseline::parse(text).is_ok())
+            }
             Self::Recording => {
                 str::from_utf8(&bytes).is_ok_and(|text| RealRecording::parse_all(text).is_ok())
             }

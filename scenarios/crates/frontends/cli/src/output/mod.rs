@@ -10,6 +10,7 @@ mod kind;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use scenario::stored_format::FormatError;
 
 use crate::error::OutputError;
 use crate::terminal;
@@ -243,6 +244,10 @@ impl OutputTarget {
         if self.force || !has_content || self.has_earlier_output() {
             return Ok(());
         }
+        if let Some(error) = self.kind.newer_format(&self.path) {
+            let reason = error.to_string();
+            return Err(OutputError::rejected(&self.path, reason, FormatError::UPGRADE_HELP));
+        }
         let reason = format!(
             "the file exists, and has been edited or is not a rehearsal {}",
             self.kind.name()
@@ -263,6 +268,12 @@ pub fn edit(path: &Path, text: &str) -> Result<(), OutputError> {
         files::append(path, text.as_bytes())
     };
     written.map_err(|cause| OutputError::io(path, cause))
+}
+
+/// Atomically creates a file that has no stamp.
+pub fn create(path: &Path, text: &str) -> Result<(), OutputError> {
+    files::replace(path, &[text.as_bytes()], Access::Unchanged)
+        .map_err(|cause| OutputError::io(path, cause))
 }
 
 /// Appends to a file that other programs also write, such as the GitHub Actions job summary.

@@ -5,6 +5,7 @@ mod findings;
 #[cfg(feature = "fleet")]
 mod fleet;
 mod jobs;
+mod schema;
 mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,8 +17,11 @@ use clap::{Args, ValueHint};
 use cluster::shell::quote;
 use render::{html, sweep as formats, text};
 use report::batch::{Batch, FailureClass, SweptRun};
+use report::replay::SIMULATION_REVISION;
+use report::style::pluralize;
 use scenario::expect::COVERAGE_POINTS;
 use scenario::known_issue::KnownIssue;
+use scenario::stored_format::{FormatError, check_version};
 
 use crate::ci_reports::{CiReportArgs, CiReports};
 use crate::diagnostics::exit_of;
@@ -35,7 +39,7 @@ use crate::terminal::{self, Exit};
 use counterexample::Counterexample;
 use findings::Findings;
 use jobs::Sweep;
-use store::{Shard, SweepStore};
+use store::{Shard, SweepStore, database_error};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -76,6 +80,9 @@ The default seeds are 1..1000, or as many as fit into --time-limit. Without
 const COMMIT_INTERVAL: Duration = Duration::from_millis(200);
 /// A sweep's results are small, so the other workers need not wait for one slow run.
 const BUFFERED_PER_WORKER: usize = 256;
+
+/// The format of `--baseline`. The line `format = 1` is optional.
+const BASELINE_FORMAT: u32 = 1;
 
 /// The options that select or change runs, and therefore have no effect on stored results.
 const RUN_OPTIONS: [&str; 18] = [
@@ -192,8 +199,11 @@ fn combine(args: &SweepArgs) -> Result<Exit, CommandError> {
     for path in &args.combine {
         check_is_database(path)?;
         let failed = |error| database_error(Some(path), error);
-        let store = SweepStore::open(Some(path)).map_err(failed)?;
-        for run in store.runs().map_err(failed)? {
+        let store = SweepStore::open_for_reading(path)?;
+        let runs = store.runs().map_err(failed)?;
+        let outdated = runs.len() - store.current_runs().map_err(failed)?.len();
+        warn_of_outdated_runs(path, outdated, "their seeds may now give other results");
+        for run in runs {
             // Databases may overlap, and each run must count once.
             if seen.insert((run.scenario.clone(), run.seed, run.fingerprint.clone(), run.verdict)) {
                 batch.add(&run);
@@ -277,12 +287,19 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
         prepare_database(args, path, &outputs.file(path, Kind::Database)?)?;
     }
     let failed = |error| database_error(path, error);
-    let mut store = SweepStore::open(path).map_err(failed)?;
-    let stored = store.runs().map_err(failed)?;
-    reject_foreign_runs(&sweep, &stored)?;
+    let mut store = SweepStore::open(path)?;
+    let all_stored = store.runs().map_err(failed)?;
+    reject_foreign_runs(&sweep, &all_stored)?;
     register_scenarios(&sweep, &store, path)?;
+    let stored = store.current_runs().map_err(failed)?;
+    if let Some(path) = path {
+        let outdated = all_stored.len() - stored.len();
+        warn_of_outdated_runs(path, outdated, "they are kept, but this sweep does not reuse them");
+    }
     let (part, parts) = args.shard.unwrap_or((1, 1));
-    let shard = Shard { sweep: sweep.name(), part, parts, is_complete: false };
+    // Shards of different revisions do not add up to one sweep.
+    let name = format!("{} in revision {SIMULATION_REVISION}", sweep.name());
+    let shard = Shard { sweep: name, part, parts, is_complete: false };
     store.set_shard(&shard).map_err(failed)?;
 
     let mut findings = Findings::new(&sweep, &mut outputs);
@@ -338,6 +355,16 @@ fn run_sweep(args: &SweepArgs) -> Result<Exit, CommandError> {
         terminal::print_to_stderr(&format!("to continue: add --resume --database {name}\n"));
     }
     Ok(end.unwrap_or(exit))
+}
+
+fn warn_of_outdated_runs(database: &Path, count: usize, consequence: &str) {
+    if count > 0 {
+        let runs = pluralize(count as u64, "run", "runs");
+        terminal::print_warning(&format!(
+            "`{}` has {runs} of another simulation revision: {consequence}",
+            database.display()
+        ));
+    }
 }
 
 /// Runs of other scenarios or Kafka versions would count towards this sweep's failure rate.
@@ -511,7 +538,14 @@ fn with_baseline(args: &SweepArgs) -> Result<Batch, CommandError> {
     for line in
         text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'))
     {
-        batch.add_to_baseline(line);
+        let Some(version) = line.strip_prefix("format = ") else {
+            batch.add_to_baseline(line);
+            continue;
+        };
+        let version = version.parse().map_err(|_| FormatError::invalid("`format` is no number"));
+        version
+            .and_then(|version| check_version(version, BASELINE_FORMAT))
+            .map_err(|error| CommandError::unreadable_format(path, &error, None))?;
     }
     Ok(batch)
 }
@@ -591,8 +625,4 @@ fn finish(args: &SweepArgs, reports: &CiReports, batch: &mut Batch) -> Result<Ex
         Exit::Fail if batch.worst_class() == Some(FailureClass::Unexplained) => Exit::Unexplained,
         exit => exit,
     })
-}
-
-fn database_error(path: Option<&Path>, cause: rusqlite::Error) -> CommandError {
-    CommandError::Database { file: path.map(|path| path.display().to_string()), cause }
 }

@@ -3,42 +3,20 @@
 use std::path::Path;
 
 use report::batch::SweptRun;
+use report::replay::SIMULATION_REVISION;
 use report::run::Verdict;
 use report::sweep_scope::SweepScope;
 use rusqlite::types::FromSqlError;
 use rusqlite::{Connection, OptionalExtension, Result, Row, params};
+use scenario::stored_format::check_version;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::schema;
+use crate::error::CommandError;
 use crate::output::DATABASE_ID;
 
 pub struct SweepStore(Connection);
-
-/// `result` is the whole run as JSON. The columns before it are for ad hoc queries.
-const SCHEMA: &str = "
-    CREATE TABLE IF NOT EXISTS runs (
-        scenario TEXT NOT NULL,
-        seed INTEGER NOT NULL,
-        verdict TEXT NOT NULL,
-        fingerprint TEXT NOT NULL,
-        violated_invariant TEXT,
-        message TEXT,
-        failure_key TEXT,
-        result TEXT NOT NULL,
-        PRIMARY KEY (scenario, seed)
-    ) WITHOUT ROWID;
-    CREATE TABLE IF NOT EXISTS scenarios (
-        name TEXT PRIMARY KEY,
-        digest TEXT NOT NULL,
-        scope TEXT NOT NULL
-    );
-    CREATE TABLE IF NOT EXISTS shard (
-        id INTEGER PRIMARY KEY CHECK (id = 1),
-        sweep TEXT NOT NULL,
-        part INTEGER NOT NULL,
-        parts INTEGER NOT NULL,
-        is_complete INTEGER NOT NULL
-    );";
 
 /// The shard of a sweep that a database holds.
 pub struct Shard {
@@ -51,13 +29,34 @@ pub struct Shard {
 }
 
 impl SweepStore {
-    /// Opens the database at `path`, or an in-memory database if `path` is `None`.
-    pub fn open(path: Option<&Path>) -> Result<Self> {
-        let connection = match path {
-            // The `./` prefix stops SQLite from treating `:memory:` or `file:x` as special names.
-            Some(path) => Connection::open(Path::new(".").join(path))?,
-            None => Connection::open_in_memory()?,
+    /// Opens the database at `path` for a sweep, or an in-memory database if `path` is `None`.
+    pub fn open(path: Option<&Path>) -> Result<Self, CommandError> {
+        let mut store = Self::connect(path)?;
+        store.prepare_for_writing().map_err(|error| database_error(path, error))?;
+        Ok(store)
+    }
+
+    /// Opens a database that must not change, even if it has an earlier format.
+    pub fn open_for_reading(path: &Path) -> Result<Self, CommandError> {
+        let store = Self::connect(Some(path))?;
+        schema::migrate_temporarily(&store.0).map_err(|error| database_error(Some(path), error))?;
+        Ok(store)
+    }
+
+    fn connect(path: Option<&Path>) -> Result<Self, CommandError> {
+        let failed = |error| database_error(path, error);
+        let Some(path) = path else {
+            return Connection::open_in_memory().map(Self).map_err(failed);
         };
+        // The `./` prefix stops SQLite from treating `:memory:` or `file:x` as special names.
+        let connection = Connection::open(Path::new(".").join(path)).map_err(failed)?;
+        check_version(schema::stored_version(&connection).map_err(failed)?, schema::FORMAT)
+            .map_err(|error| CommandError::unreadable_format(path, &error, None))?;
+        Ok(Self(connection))
+    }
+
+    fn prepare_for_writing(&mut self) -> Result<()> {
+        let connection = &mut self.0;
         // Set the id before switching to WAL mode, so that it is written to the main file's header.
         if connection.pragma_query_value(None, "application_id", |row| row.get(0))
             != Ok(DATABASE_ID)
@@ -68,17 +67,16 @@ impl SweepStore {
         // resume.
         connection.pragma_update(None, "journal_mode", "WAL")?;
         connection.pragma_update(None, "synchronous", "NORMAL")?;
-        connection.execute_batch(SCHEMA)?;
-        Ok(Self(connection))
+        schema::migrate(connection)
     }
 
-    /// Records the digest of a scenario's inputs. Returns `false` if earlier runs used a different
-    /// digest.
+    /// Records the digest of a scenario's inputs. Returns `false` if earlier runs of this
+    /// simulation revision used a different digest.
     pub fn register(&self, scenario: &str, digest: &str, scope: &SweepScope) -> Result<bool> {
-        let insert = "INSERT INTO scenarios VALUES (?1, ?2, ?3) ON CONFLICT DO NOTHING";
-        self.0.execute(insert, params![scenario, digest, to_json(scope)])?;
-        let select = "SELECT digest = ?2 FROM scenarios WHERE name = ?1";
-        self.0.query_row(select, params![scenario, digest], |row| row.get(0))
+        let insert = "INSERT INTO scenarios VALUES (?1, ?2, ?3, ?4) ON CONFLICT DO NOTHING";
+        self.0.execute(insert, params![scenario, digest, to_json(scope), SIMULATION_REVISION])?;
+        let select = "SELECT digest = ?2 FROM scenarios WHERE name = ?1 AND revision = ?3";
+        self.0.query_row(select, params![scenario, digest, SIMULATION_REVISION], |row| row.get(0))
     }
 
     pub fn set_shard(&self, shard: &Shard) -> Result<()> {
@@ -95,7 +93,7 @@ impl SweepStore {
     pub fn add(&mut self, runs: &[SweptRun]) -> Result<()> {
         let transaction = self.0.transaction()?;
         {
-            let insert = "INSERT OR REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?)";
+            let insert = "INSERT OR REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?,?)";
             let mut insert = transaction.prepare(insert)?;
             for run in runs {
                 let verdict = match run.verdict {
@@ -113,23 +111,40 @@ impl SweepStore {
                     failure.map(|failure| &failure.message),
                     failure.map(|failure| &failure.key),
                     to_json(run),
+                    SIMULATION_REVISION,
                 ])?;
             }
         }
         transaction.commit()
     }
 
-    /// All runs so far, ordered by seed.
+    /// The latest run of each scenario and seed, from any simulation revision, ordered by seed.
     pub fn runs(&self) -> Result<Vec<SweptRun>> {
-        let mut select = self.0.prepare("SELECT * FROM runs ORDER BY seed, scenario")?;
+        // SQLite takes `result` from the row that has the maximum.
+        let mut select = self.0.prepare(
+            "SELECT result, max(rowid) FROM runs GROUP BY seed, scenario ORDER BY seed, scenario",
+        )?;
         select.query_map([], |row| from_json(row, "result"))?.collect()
     }
 
-    /// The title of each scenario, and what its runs are checked for.
+    /// The runs of this simulation revision, ordered by seed. Other runs may now end differently.
+    pub fn current_runs(&self) -> Result<Vec<SweptRun>> {
+        let mut select =
+            self.0.prepare("SELECT result FROM runs WHERE revision = ? ORDER BY seed, scenario")?;
+        select.query_map([SIMULATION_REVISION], |row| from_json(row, "result"))?.collect()
+    }
+
+    /// The title of each scenario, and what its latest runs are checked for.
     pub fn scopes(&self) -> Result<Vec<(String, SweepScope)>> {
-        let mut select = self.0.prepare("SELECT * FROM scenarios ORDER BY name")?;
+        let mut select = self
+            .0
+            .prepare("SELECT name, scope, max(rowid) FROM scenarios GROUP BY name ORDER BY name")?;
         select.query_map([], |row| Ok((row.get("name")?, from_json(row, "scope")?)))?.collect()
     }
+}
+
+pub fn database_error(path: Option<&Path>, cause: rusqlite::Error) -> CommandError {
+    CommandError::Database { file: path.map(|path| path.display().to_string()), cause }
 }
 
 fn read_shard(row: &Row<'_>) -> Result<Shard> {

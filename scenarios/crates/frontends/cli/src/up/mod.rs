@@ -3,6 +3,7 @@
 
 mod control;
 mod ctl;
+mod data_format;
 mod log_output;
 mod metrics;
 mod settings;
@@ -133,8 +134,10 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     if !args.output.force {
         check_no_foreign_files(&directory)?;
     }
+    data_format::check(&directory)?;
     let _lock = lock_directory(&directory)?;
     check_earlier_cluster(&directory, &settings)?;
+    data_format::record(&directory)?;
     if let Some(file) = &ready_file {
         file.remove()?;
     }

@@ -10,6 +10,7 @@ use render::sweep::junit_of_analysis;
 use report::run::Verdict;
 use report::style::Style;
 use scenario::client::Acks;
+use scenario::stored_format::FormatError;
 use what_if::matrix::ToleranceMatrix;
 use what_if::matrix::gate::{BaselineCheck, Weakness};
 use what_if::{FailureMode, Question, SourceCluster, ToleranceAnalyzer, ToleranceOptions};
@@ -241,17 +242,10 @@ fn evaluate(
 }
 
 fn read_baseline(path: &Path) -> Result<Vec<Weakness>, CommandError> {
-    let name = path.display().to_string();
-    let text = std::fs::read_to_string(path).map_err(|error| error.to_string());
-    let baseline =
-        text.and_then(|text| serde_json::from_str(&text).map_err(|error| error.to_string()));
-    baseline.map_err(|error| {
-        CommandError::unusable_file(
-            &name,
-            format!("cannot read `{name}`: {error}"),
-            Some("create the file with --update-baseline"),
-        )
-    })
+    let help = Some("create the file with --update-baseline");
+    let text = std::fs::read_to_string(path).map_err(FormatError::invalid);
+    text.and_then(|text| what_if::matrix::baseline::parse(&text))
+        .map_err(|error| CommandError::unreadable_format(path, &error, help))
 }
 
 fn write_fixes(files: &[OutputTarget; 2], tolerance: &ToleranceMatrix) -> Result<(), OutputError> {

@@ -292,7 +292,7 @@ fn check_row(line: &str, inputs: &[&str], output: Output) {
 
     let start = match output {
         Output::File(start) => start,
-        Output::Baseline => "[",
+        Output::Baseline => "{\"format\": 2, \"weaknesses\": [",
         Output::Database => return workspace.assert_rejected(&to("-"), "a regular file"),
         _ => return,
     };
