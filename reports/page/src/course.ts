@@ -132,11 +132,23 @@ interface Entry {
   computed: Answer;
 }
 
+function isEntry(entry: Partial<Record<keyof Entry, unknown>> | null): boolean {
+  const { lesson, step, text, predicted, computed } = entry ?? {};
+  const isAnswer = (answer: unknown) => typeof answer === "boolean" || typeof answer === "string";
+  const isStep = typeof step === "number" || step === "challenge" || step === "puzzle";
+  const hasTexts = typeof lesson === "string" && typeof text === "string";
+  return hasTexts && isStep && isAnswer(predicted) && isAnswer(computed);
+}
+
+function areEntries(value: unknown): value is Entry[] {
+  return Array.isArray(value) && value.every(isEntry);
+}
+
 /**
  * The learner's predictions. Only the first one for each question counts. A solved challenge or
  * puzzle is stored as a correct prediction.
  */
-const entries = stored<Entry[]>("predictions", []);
+const entries = stored("predictions", [], areEntries);
 
 export function note(
   lesson: { name: string },

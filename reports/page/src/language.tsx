@@ -21,17 +21,21 @@ export type Text = Partial<Record<Language, string>>;
 
 export const language = signal<Language>("en");
 
+function isLanguage(value: unknown): value is Language {
+  return value === "en" || value === "ko";
+}
+
 /** Selects the language in the address, such as `?lang=ko`. Returns whether there is one. */
 export function setLinkedLanguage(): boolean {
   const linked = new URLSearchParams(location.search).get("lang");
-  if (linked !== "en" && linked !== "ko") return false;
+  if (!isLanguage(linked)) return false;
   document.documentElement.lang = language.value = linked;
   return true;
 }
 
 /** Selects the link's language, the last one or the browser's, and persists later changes. */
 export function rememberLanguage(): void {
-  const chosen = stored<Language>("language", navigator.language.startsWith("ko") ? "ko" : "en");
+  const chosen = stored("language", navigator.language.startsWith("ko") ? "ko" : "en", isLanguage);
   language.value = chosen.value;
   // If the language stayed in the address, a reload would undo a later change.
   if (setLinkedLanguage()) history.replaceState(null, "", location.pathname + location.hash);

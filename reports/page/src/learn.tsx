@@ -10,6 +10,7 @@ import { language, say, t } from "./language";
 import { OpenLink } from "./link-field";
 import { Inline } from "./prose";
 import { PuzzleList } from "./puzzle-list";
+import { hasUnreadableItem } from "./stored";
 
 const isSolved = ({ name }: LessonEntry) => score(name).isSolved;
 
@@ -107,6 +108,7 @@ export function Lessons() {
   const learner = useSignal("");
   return (
     <>
+      {hasUnreadableItem.value && <pre role="alert">{t("site-storage-unreadable")}</pre>}
       <h1 class="first-sentence" tabIndex={-1}>
         {t("first-sentence")}
       </h1>

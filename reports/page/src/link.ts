@@ -1,10 +1,12 @@
 // Encodes a run in the URL fragment, which browsers never send to a server:
-// `#run/seed=7&t=25.5&version=0.2.0&fingerprint=…&of=…`. `of` is compressed JSON.
+// `#run/format=1&seed=7&t=25.5&version=0.3.0&fingerprint=…&of=…`. `of` is compressed JSON.
 //
 // Links are untrusted input. Their contents are only displayed as text or passed to the simulator.
 
 import type { Fork, Subject } from "./backend";
 
+/** The format version of links to runs and to puzzle solutions. A link without one has format 1. */
+export const LINK_FORMAT = 1;
 /** Decompression is aborted if the content exceeds this size. */
 const CONTENT_BYTES_MAX = 1 << 20;
 /** The maximum number of runs in a link (for comparisons), and of actions in each run. */
@@ -33,13 +35,25 @@ export async function encodeLink({ subject, forks, active, time, ...rest }: Link
   const packed = await new Response(json.pipeThrough(new CompressionStream("deflate"))).bytes();
   const base64 = btoa(Array.from(packed, (byte) => String.fromCharCode(byte)).join(""));
   const of = base64.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
-  const parts = Object.entries({ ...rest, t: time && Math.floor(time) / 1e6, of });
+  const t = time && Math.floor(time) / 1e6;
+  const parts = Object.entries({ format: LINK_FORMAT, ...rest, t, of });
   const given = parts.filter(([, value]) => value !== undefined);
   return `#run/${given.map((part) => part.join("=")).join("&")}`;
 }
 
-/** Throws if the text is not a link. */
+/** Whether a later release made the link. It must not be decoded, because it could be misread. */
+function hasNewerFormat(query: string): boolean {
+  return Number(new URLSearchParams(query).get("format")) > LINK_FORMAT;
+}
+
+/** The id of the message for a link that cannot be opened. */
+export function linkErrorOf(query: string): "site-link-newer" | "site-this-link-incomplete-or" {
+  return hasNewerFormat(query) ? "site-link-newer" : "site-this-link-incomplete-or";
+}
+
+/** Throws if the text is not a link in a known format. */
 export async function decodeLink(query: string): Promise<Link> {
+  if (hasNewerFormat(query)) throw new Error("newer format");
   const parts = new URLSearchParams(query);
   const { subject, forks, active } = JSON.parse(await unpack(parts.get("of")!));
   const isFork = (fork: Fork) => Array.isArray(fork.actions) && fork.actions.length <= ACTIONS_MAX;

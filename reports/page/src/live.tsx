@@ -14,7 +14,7 @@ import { activate, activeIndex, compareOrReturn, currentLink, extend } from "./f
 import { hasTraffic, isComparing, loadTraffic, open, runs } from "./forks";
 import { useKeys } from "./keys";
 import { modeOf, t } from "./language";
-import { decodeLink, encodeLink, linkTo, type Link } from "./link";
+import { decodeLink, encodeLink, linkErrorOf, linkTo, type Link } from "./link";
 import { ownFiles } from "./own-files";
 import { isPlaying } from "./playback";
 import { columnAt, lastBefore, stoppedSince, valueAt } from "./report";
@@ -114,7 +114,7 @@ export function Playground({ query }: { query: string }) {
       }
       stop = followInAddress(openedHash);
     };
-    linkOf(query).then(start, () => (problem.value = t("site-this-link-incomplete-or")));
+    linkOf(query).then(start, () => (problem.value = t(linkErrorOf(query))));
     return () => stop();
   }, []);
   if (!isOpen.value) return null;

@@ -422,6 +422,7 @@ export interface Variables {
   "site-library": never;
   "site-library-hint": never;
   "site-link": never;
+  "site-link-newer": never;
   "site-load-failed": never;
   "site-loading": never;
   "site-next-message": never;
@@ -436,6 +437,7 @@ export interface Variables {
   "site-share": never;
   "site-solved": never;
   "site-start-again": never;
+  "site-storage-unreadable": never;
   "site-this-link-incomplete-or": never;
   "site-what-can-happen-cluster": never;
   "site-your-files-stay-on": never;

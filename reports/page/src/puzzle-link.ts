@@ -1,9 +1,9 @@
-// Encodes the moves of a puzzle for the URL fragment, as in `6:hold:zk-3:zk-1,9.5:kill:zk-3`.
+// Encodes the moves of a puzzle for the URL fragment: `format=1&6:hold:zk-3:zk-1,9.5:kill:zk-3`.
 // Links are untrusted input: only moves that the page itself offers are decoded.
 
 import type { Action, Fork } from "./backend";
 import { VERBS } from "./controls";
-import { ACTIONS_MAX } from "./link";
+import { ACTIONS_MAX, LINK_FORMAT } from "./link";
 
 export type Moves = Fork["actions"];
 
@@ -15,7 +15,7 @@ export function encodeMoves(moves: Moves): string {
     const words = "node" in action ? action.node : Object.entries(action).flat(2);
     return [at / 1e6, ...words].join(":");
   });
-  return parts.join(",");
+  return `format=${LINK_FORMAT}&${parts.join(",")}`;
 }
 
 function actionOf(verb: string, node: string, peer?: string): Action | undefined {
@@ -27,7 +27,7 @@ function actionOf(verb: string, node: string, peer?: string): Action | undefined
 /** Returns `undefined` if the text is not a list of moves. */
 export function decodeMoves(text: string): Moves | undefined {
   const moves: Moves = [];
-  for (const part of text.split(",")) {
+  for (const part of text.replace(/^format=1&/, "").split(",")) {
     const match = MOVE.exec(part);
     if (!match || moves.length === ACTIONS_MAX) return undefined;
     const [, time, verb, node, peer] = match;

@@ -10,6 +10,7 @@ import { describe } from "./controls";
 import { note } from "./course";
 import { active, open } from "./forks";
 import { say, t } from "./language";
+import { linkErrorOf } from "./link";
 import { LinkField } from "./link-field";
 import { isPlaying, isWaiting } from "./playback";
 import { Inline, Paragraphs } from "./prose";
@@ -67,7 +68,7 @@ export function PuzzlePage({ puzzle, linked }: { puzzle: Puzzle; linked: string 
     // Without a problem, the run was cancelled because the learner has left the page.
     if (moves && !problem.value) return;
     await replay([], puzzle.start);
-    if (linked) problem.value ||= t("site-this-link-incomplete-or");
+    if (linked) problem.value ||= t(linkErrorOf(linked));
   }
   useEffect(() => void begin(), []);
 

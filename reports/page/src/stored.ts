@@ -2,16 +2,44 @@
 
 import { signal, type Signal } from "@preact/signals";
 
-/** A signal that is persisted in browser storage, if storage is available. */
+/** The format version of all items. It is stored as `KEY-format`; without that, it is 1. */
+const FORMAT = 1;
+
+/** Whether an item has a newer format or is damaged, so that changes to it are not saved. */
+export const hasUnreadableItem = signal(false);
+
+/** Returns `undefined` if the item has a newer format or is damaged. */
+function read<T>(key: string, initial: T, isValid: (value: unknown) => value is T): T | undefined {
+  if ((localStorage.getItem(`${key}-format`) ?? "1") !== String(FORMAT)) return undefined;
+  const text = localStorage.getItem(key);
+  if (text === null) return initial;
+  try {
+    const value: unknown = JSON.parse(text);
+    return isValid(value) ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * A signal that is persisted in browser storage, if storage is available. An item that cannot be
+ * read is never overwritten.
+ */
 export function stored<T>(
   key: string,
   initial: T,
-  storage: "localStorage" | "sessionStorage" = "localStorage",
+  isValid: (value: unknown) => value is T,
 ): Signal<T> {
   const value = signal(initial);
   try {
-    value.value = JSON.parse(window[storage].getItem(key) ?? "null") ?? initial;
-    value.subscribe((now) => window[storage].setItem(key, JSON.stringify(now)));
+    const found = read(key, initial, isValid);
+    if (found === undefined) {
+      hasUnreadableItem.value = true;
+      return value;
+    }
+    value.value = found;
+    localStorage.setItem(`${key}-format`, String(FORMAT));
+    value.subscribe((now) => localStorage.setItem(key, JSON.stringify(now)));
   } catch {
     // Storage is unavailable, so the value is kept only in memory.
   }
