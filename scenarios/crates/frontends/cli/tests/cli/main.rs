@@ -4,6 +4,7 @@ mod agreement;
 mod applications;
 mod chaos;
 mod cluster;
+mod compatibility;
 mod consistency;
 mod debugging;
 mod documents;

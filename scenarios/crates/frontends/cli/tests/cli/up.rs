@@ -117,7 +117,7 @@ fn orders() -> m::TopicName {
 }
 
 /// The address of the partition's leader. The first broker knows it, because the cluster is ready.
-fn leader(broker: &str) -> String {
+pub fn leader(broker: &str) -> String {
     let request = m::MetadataRequest::default().with_topics(None);
     let Response::Metadata(metadata) = send_request(broker, request, 1) else {
         panic!("unexpected response type")
@@ -146,7 +146,7 @@ fn produce_batch(leader: &str, batch: Bytes) -> PartitionProduceResponse {
 }
 
 /// Produces one record with acks=all. Returns its offset.
-fn produce(leader: &str) -> i64 {
+pub fn produce(leader: &str) -> i64 {
     let partition = produce_batch(leader, batch_of("value"));
     assert_eq!(partition.error_code, error::NONE);
     partition.base_offset.0
@@ -170,7 +170,7 @@ fn fetch_everything() -> FetchRequest {
 }
 
 /// Fetches the partition's record batches from offset 0.
-fn fetch(leader: &str) -> Bytes {
+pub fn fetch(leader: &str) -> Bytes {
     let response = send_request(leader, fetch_everything(), 11);
     let Response::Fetch(response) = response else { panic!("unexpected response type") };
     response.partitions[0].records.clone()
