@@ -1,11 +1,11 @@
-//! Words that users write instead of a keyword: former keywords, and the terms of Kafka and of
-//! other tools. They are rejected with an error that suggests the keyword.
+//! Words that users write instead of a keyword: the terms of Kafka and of other tools. They are
+//! rejected with an error that suggests the keyword.
 
 /// Each keyword with its synonyms. A synonym may belong to several keywords: the suggestion is the
 /// first that is valid where the word was written.
 const SYNONYMS: &[(&str, &[&str])] = &[
     // Tables and top-level keys.
-    ("description", &["about", "summary", "title", "comment"]),
+    ("description", &["summary", "title", "comment"]),
     ("duration", &["length", "run-time", "time"]),
     ("clients", &["client", "producers", "consumers", "producer", "consumer", "workload"]),
     ("timeline", &["steps", "faults", "events", "failures"]),
@@ -16,8 +16,6 @@ const SYNONYMS: &[(&str, &[&str])] = &[
     ("controllers", &["kraft", "mode", "kraft-controllers"]),
     ("kafka-version", &["version", "kafka"]),
     ("kafka-config", &["config", "broker-config", "server-properties", "properties"]),
-    ("run-on", &["platform"]),
-    ("injected-bugs", &["injected-defects"]),
     ("partitions", &["num-partitions", "partition-count"]),
     ("replication-factor", &["rf", "replication"]),
     ("min-insync-replicas", &["min-isr"]),
@@ -30,8 +28,7 @@ const SYNONYMS: &[(&str, &[&str])] = &[
     ("group", &["group-id"]),
     ("members", &["instances", "count", "consumers"]),
     ("bytes", &["size", "record-size", "message-size"]),
-    ("instances", &["copies", "replicas"]),
-    ("guarantee", &["promise"]),
+    ("instances", &["replicas"]),
     ("idempotent", &["idempotence", "enable-idempotence"]),
     ("in-flight", &["max-in-flight", "max-in-flight-requests-per-connection"]),
     ("from", &["auto-offset-reset"]),
@@ -56,28 +53,21 @@ const SYNONYMS: &[(&str, &[&str])] = &[
     ("resume", &["unpause", "unfreeze", "sigcont"]),
     ("power-loss", &["power-off", "power-failure"]),
     ("wipe", &["disk-loss", "lose-disk", "wipe-disk"]),
-    ("partition", &["cut", "network-partition", "split", "block"]),
-    ("one-way-partition", &["one-way-cut"]),
+    ("partition", &["network-partition", "split", "block"]),
     ("isolate", &["disconnect"]),
-    ("reconnect", &["rejoin", "unisolate"]),
+    ("reconnect", &["unisolate"]),
     ("heal", &["heal-partition", "restore-network"]),
     ("latency", &["delay", "slow-network"]),
-    ("packet-loss", &["loss", "drop-packets"]),
+    ("packet-loss", &["drop-packets"]),
     ("full-disk", &["disk-full", "fill-disk"]),
     ("clock-jump", &["clock-skew"]),
     ("reassign-partitions", &["reassign", "reassignment"]),
     ("elect-leaders", &["preferred-leader-election", "leader-election"]),
-    ("return-error", &["answer-error", "inject-error"]),
-    ("trigger-node", &["marked"]),
+    ("return-error", &["inject-error"]),
     // Expectations and loss rules.
     ("outage", &["outages", "downtime", "unavailable"]),
     ("finally", &["at-end", "final"]),
-    ("known-issues", &["known"]),
-    ("unclean-election", &["e1"]),
-    ("disk-loss", &["e2"]),
-    ("last-replica-disk-loss", &["e3"]),
-    ("deletion", &["e4", "retention"]),
-    ("external-damage", &["e5"]),
+    ("deletion", &["retention"]),
 ];
 
 /// The keyword among `valid` that `word` stands for. Case and a suffix `.ms` are ignored, and `_`
