@@ -28,6 +28,12 @@ const CONTRACT: Change = Change::Edit {
 
 pub const UPGRADES: &[Upgrade] = &[
     Upgrade {
+        release: "0c08d7ab",
+        command: "explain saved/shrunk.toml",
+        step: "Exit code of `explain`",
+        changes: &[Change::ExitCode(1)],
+    },
+    Upgrade {
         release: "92a7b0e8",
         command: "run scenarios/unlisted-outage.toml --quiet",
         step: "Unlisted outages",
