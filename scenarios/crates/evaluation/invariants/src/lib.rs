@@ -19,6 +19,7 @@
 //!   labels such violations but never suppresses them.
 
 mod anomaly;
+pub mod application;
 mod black_box;
 mod crashes;
 mod detection;

@@ -2,22 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use invariants::InvariantDescription;
 use kafka_wire::{Api, Response, error};
 use machine::{Duration, Instant};
-use report::rule::Rule;
 use report::style::{format_length, group_digits};
-
-pub const REQUEST_STORM: InvariantDescription = InvariantDescription {
-    id: Rule::RequestStorm,
-    rule: "The application does not repeat a Kafka request at a high rate without progress.",
-    explanation: "Fails if one process completes 10,000 requests of one API at about 250 per \
-         second or more, while it produces no record, and the application neither fetches, \
-         processes nor commits new input. Fetch requests are not counted, because correct \
-         consumers may repeat them without a back-off. A failure ends the run.",
-    exemptions: &[],
-    exempt_during: &[],
-};
 
 pub const MITIGATION: &str = "wait between attempts. If the loop is inside the client library, \
      check its back-off settings, or upgrade it";

@@ -7,10 +7,6 @@ use history::{History, NodeEvent};
 use machine::{Context, Input, Instant, Scrape};
 use scenario::application::Application;
 
-pub(crate) mod verdict {
-    pub(crate) const INVARIANTS: [&invariants::InvariantDescription; 0] = [];
-}
-
 /// Empty, because only a run with an application can be cancelled.
 #[derive(Clone, Default)]
 pub struct Cancellation {}

@@ -10,8 +10,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use application::verdict::{LOST, RECOVERS};
 use cluster::Cluster;
+use invariants::application::{LOST, RECOVERS};
 use kafka_wire::Api;
 pub use process::Cancellation;
 use process::ProcessCache;

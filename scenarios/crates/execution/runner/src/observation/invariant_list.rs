@@ -94,7 +94,7 @@ pub fn of_jvms() -> impl Iterator<Item = &'static InvariantDescription> {
 pub fn all() -> impl Iterator<Item = &'static InvariantDescription> {
     [&EXPECT, &OUTAGE, &RECOVERY, &DATA_LOSS, &GUEST, &PANIC]
         .into_iter()
-        .chain(crate::application::verdict::INVARIANTS)
+        .chain(invariants::application::INVARIANTS)
         .chain(invariants())
         .chain(of_jvms())
 }

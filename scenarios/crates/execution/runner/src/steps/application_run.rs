@@ -858,7 +858,7 @@ impl ApplicationRun {
 
         // A stall or a crash loop is explained by the last lines instead.
         if let Some((invariant, _)) = output_verdict.violations.first()
-            && invariant.id != verdict::RECOVERS.id
+            && invariant.id != invariants::application::RECOVERS.id
         {
             let call_at = self.site.journal.borrow().calls.injected.first().map(|fault| fault.at);
             let call_at = call_at.map(|at| report::time::duration(at.as_micros()));
