@@ -11,8 +11,7 @@ use cluster::Cluster;
 use live::{LiveCluster, NodeSpec};
 use report::run::{Run, Violation};
 use report::verdict::{Conclusion, Finding};
-use runner::Case;
-use runner::RunObserver;
+use runner::{Case, Engine, RunObserver};
 use scenario::{Scenario, TargetCluster, parse_seeds};
 use zookeeper::config::QuorumPeerConfig;
 use zookeeper::quorum_peer::QuorumPeer;
@@ -108,7 +107,12 @@ pub fn run_observed(source: &str, name: &str, seed: u64, observer: &mut RunObser
         panic!("{name} does not parse:\n{}", scenario::render(&problems, false))
     });
     let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
-    Case::new(&scenario, &cluster, scenario.seed.unwrap_or(seed)).run_with(observer)
+    Case::new(&scenario, &cluster, scenario.seed.unwrap_or(seed)).on(&engine()).run_with(observer)
+}
+
+/// The model, and the scenario's application if it has one.
+pub fn engine() -> Engine {
+    Engine::MODEL.with_user_code(application::ApplicationOptions::default())
 }
 
 /// Asserts that a generated file in the workspace matches `text`. With `INSTA_UPDATE=always`, the

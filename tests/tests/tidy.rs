@@ -111,11 +111,11 @@ const CRATES: [(&str, &str, &[&str]); 42] = [
         &["input", "world", "guarantees", "history"],
     ),
     (
-        "application",
-        "scenarios/crates/execution/application",
-        &["input", "process", "history", "invariants"],
+        "runner",
+        "scenarios/crates/execution/runner",
+        &["input", "world", "logging", "guarantees", "expectations", "history", "invariants"],
     ),
-    ("runner", "scenarios/crates/execution/runner", &["input", "engine"]),
+    ("application", "scenarios/crates/execution/application", &["input", "engine"]),
     ("apache", "scenarios/crates/execution/apache", &["input", "engine"]),
     (
         "local-cluster",

@@ -14,6 +14,7 @@ mod inputs;
 
 use std::io::ErrorKind;
 use std::net::TcpListener;
+use std::ops::ControlFlow;
 
 use explore::search::SearchOptions;
 use explore::shrink;
@@ -21,6 +22,7 @@ use rehearsal::build::*;
 use rehearsal::results::{PointOutcome, Search};
 use rehearsal::{FailureKind, Run, Scenario, Verdict};
 use report::rule::Rule;
+use runner::Case;
 use tests::{problems, run_source, text_of};
 use web::Backend;
 
@@ -370,6 +372,18 @@ fn an_application_that_exceeds_its_grace_period_is_restarted() {
 }
 
 #[test]
+fn an_engine_that_does_not_run_the_application_never_passes() {
+    let plain = scenario(toy("correct"));
+    for scenario in [plain.clone(), plain.step(kill("toy").at(secs(8)).lasting(secs(1)))] {
+        let built = scenario::Scenario::try_from(scenario).expect("the scenario is valid");
+        let cluster = built.build_cluster(None).expect("the scenario defines its own cluster");
+        let run = Case::new(&built, &cluster, 1).run();
+        assert_eq!(run.verdict, Verdict::Inconclusive);
+        assert!(problems(&run).contains("toy did not run"), "{}", problems(&run));
+    }
+}
+
+#[test]
 #[ignore = "full suite"]
 fn a_failure_shrinks_to_the_step_that_causes_it() {
     let error = return_error(request(Api::Produce).nth(3), "KAFKA_STORAGE_ERROR");
@@ -377,7 +391,11 @@ fn a_failure_shrinks_to_the_step_that_causes_it() {
         scenario(toy("ignores-errors")).step(error).step(pause("toy").at(secs(8)).lasting(secs(1)));
     let built = scenario::Scenario::try_from(scenario).expect("the scenario is valid");
     let cluster = built.build_cluster(None).expect("the scenario defines its own cluster");
-    let shrunk = shrink::shrink(&built, &cluster, 1, &mut |_| {}).expect("the run fails");
+    let engine = tests::engine();
+    let preserve = shrink::Preserve::MainViolation;
+    let mut on_progress = |_| ControlFlow::Continue(());
+    let shrunk = shrink::shrink_on(&engine, &built, &cluster, &[], 1, preserve, &mut on_progress)
+        .expect("the run fails");
     assert_eq!(shrunk.steps, (2, 1));
     assert_eq!(shrunk.violation.invariant, "result-lost");
 }

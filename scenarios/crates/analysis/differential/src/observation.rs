@@ -176,7 +176,7 @@ impl Observation {
         // Real servers start before the run, so their heartbeats have arbitrary phases.
         let mut cluster = cluster.clone();
         cluster.hardware.start_spread = HEARTBEAT_INTERVAL;
-        Self::on_engine(&Engine::Model, &plan, &cluster, &mut |_| {})
+        Self::on_engine(&Engine::MODEL, &plan, &cluster, &mut |_| {})
     }
 
     /// Runs a plan on the simulated clock. `on_progress` receives the simulated time.

@@ -17,6 +17,7 @@ use process::{
     CachedProcess, Clock, Effect, FileFault, FileObserver, FileOperation, Launch, Ports,
     ProcessInput, Socket,
 };
+use runner::user_code::ApplicationProcess;
 use scenario::application_io::{CallAction, Dependency, DependencyServer, HttpInput, Protocol};
 
 use crate::call::{CallKind, CallSummary};
@@ -131,19 +132,6 @@ impl Bridge {
 
     /// Suspends the process. The simulator only withholds inputs from a paused node, so a real
     /// process must be paused explicitly.
-    pub fn pause(&self) {
-        self.setup.journal.borrow_mut().processes[self.index].was_paused = true;
-        if let Some(process) = &self.process {
-            process.pause();
-        }
-    }
-
-    pub fn resume(&self) {
-        if let Some(process) = &self.process {
-            process.resume();
-        }
-    }
-
     fn start(&mut self, cx: &mut Cx<'_>) -> Result<CachedProcess, Box<dyn std::error::Error>> {
         let setup = &self.setup;
         let application = &setup.application;
@@ -640,6 +628,21 @@ impl Machine for Bridge {
     }
 
     fn view(&self) {}
+}
+
+impl ApplicationProcess for Bridge {
+    fn pause(&self) {
+        self.setup.journal.borrow_mut().processes[self.index].was_paused = true;
+        if let Some(process) = &self.process {
+            process.pause();
+        }
+    }
+
+    fn resume(&self) {
+        if let Some(process) = &self.process {
+            process.resume();
+        }
+    }
 }
 
 impl Drop for Bridge {

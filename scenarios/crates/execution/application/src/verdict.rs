@@ -27,7 +27,7 @@ pub const REAL_CLOCK_HINT: &str = "That is not supported on the simulated clock.
 /// The maximum number of ids listed in a message.
 const IDS_MAX: usize = 5;
 
-/// The state at the end of the run, provided by the runner.
+/// The state at the end of the run.
 pub struct RunEnd<'a> {
     /// The inputs and results, or the reason why the run cannot be evaluated.
     pub observation: Result<&'a Observation, &'a String>,

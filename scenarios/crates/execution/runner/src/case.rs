@@ -54,9 +54,10 @@ impl<'c> Case<'c> {
     /// a saved one.
     pub fn of_plan(plan: Plan, cluster: &'c Cluster) -> Self {
         let inputs = CaseInputs { findings: cluster_files::findings(cluster), original: None };
-        Self { plan, cluster, engine: Engine::Model, inputs }
+        Self { plan, cluster, engine: Engine::MODEL, inputs }
     }
 
+    /// A scenario with an application or guests needs an engine with that code.
     #[must_use]
     pub fn on(self, engine: &Engine) -> Self {
         Self { engine: engine.clone(), ..self }
@@ -86,7 +87,7 @@ impl<'c> Case<'c> {
     /// on any thread.
     pub fn run(&self) -> Run {
         let run = || self.run_with(&mut RunObserver::default());
-        if matches!(self.engine, Engine::WithGuests(_)) { on_new_thread(run) } else { run() }
+        if self.engine.has_guests() { on_new_thread(run) } else { run() }
     }
 
     /// Like [`Self::run`], and consumes the callbacks and writers in `observer`. With guests, each
@@ -110,13 +111,15 @@ impl<'c> Case<'c> {
     /// Starts all servers at time 0, and lets the caller advance the run.
     pub fn start(self, observer: RunObserver<'static>) -> InteractiveRun {
         let processes = self.processes();
-        let runner = Runner::new(Arc::new(self.plan), self.cluster, observer, processes);
+        let user_code = self.engine.user_code.as_deref();
+        let runner = Runner::new(Arc::new(self.plan), self.cluster, observer, processes, user_code);
         InteractiveRun::new(runner, self.inputs)
     }
 
     /// Starts a run whose nodes are real processes. The servers must have started by time 0.
     pub fn start_real(self, observer: RunObserver<'_>) -> RealRun<'_> {
-        let runner = Runner::new(Arc::new(self.plan), self.cluster, observer, Processes::Real);
+        let runner =
+            Runner::new(Arc::new(self.plan), self.cluster, observer, Processes::Real, None);
         RealRun::new(runner, self.inputs)
     }
 
@@ -173,6 +176,7 @@ impl<'c> Case<'c> {
     }
 
     fn run_to_end<'w>(&self, observer: &mut RunObserver<'w>) -> Runner<'w> {
-        runner::run_to_end(&self.plan, self.cluster, observer, self.processes())
+        let user_code = self.engine.user_code.as_deref();
+        runner::run_to_end(&self.plan, self.cluster, observer, self.processes(), user_code)
     }
 }

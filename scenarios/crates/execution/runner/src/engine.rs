@@ -6,10 +6,10 @@ use cluster::Cluster;
 use report::apache_build::ApacheBuild;
 use scenario::ScenarioError;
 use scenario::plan::Plan;
-use world::guests::GuestPrograms;
 
 use crate::deploy::Processes;
 use crate::deploy::external::ExternalEngine;
+use crate::deploy::user_code::UserCode;
 
 /// The stack size of a simulation thread, which is enough for the deepest calls in an unoptimised
 /// build.
@@ -27,48 +27,56 @@ pub fn on_new_thread<R: Send>(run: impl FnOnce() -> R + Send) -> R {
 }
 
 #[derive(Clone, Default)]
-pub enum Engine {
-    /// This project's servers and clients.
-    #[default]
-    Model,
-    /// The model, and a test's guest programs. Each run needs a thread from [`on_new_thread`].
-    WithGuests(Arc<dyn GuestPrograms>),
-    External(Arc<dyn ExternalEngine>),
+pub struct Engine {
+    /// Replaces the model's servers and clients.
+    pub external: Option<Arc<dyn ExternalEngine>>,
+    /// Runs the plan's application or guests. Without it, a plan that has either cannot pass.
+    pub user_code: Option<Arc<dyn UserCode>>,
 }
 
 impl std::fmt::Debug for Engine {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::Model => "Model",
-            Self::WithGuests(_) => "WithGuests",
-            Self::External(_) => "External",
-        })
+        f.write_str(if self.is_external() { "External" } else { "Model" })
     }
 }
 
 impl Engine {
+    /// This project's servers and clients, and nothing else.
+    pub const MODEL: Self = Self { external: None, user_code: None };
+
+    /// The same servers and clients, with this code instead of any earlier user code.
+    #[must_use]
+    pub fn with_user_code(&self, code: impl UserCode + 'static) -> Self {
+        Self { external: self.external.clone(), user_code: Some(Arc::new(code)) }
+    }
+
     /// See [`ExternalEngine::prepare`]. Returns `None` for the model.
     pub fn prepare(
         &self,
         plan: &Plan,
         cluster: &Cluster,
     ) -> Result<Option<ApacheBuild>, ScenarioError> {
-        match self {
-            Self::Model | Self::WithGuests(_) => Ok(None),
-            Self::External(engine) => engine.prepare(plan, cluster).map(Some),
-        }
+        self.external.as_ref().map(|engine| engine.prepare(plan, cluster)).transpose()
     }
 
-    /// Whether only the model runs.
+    pub fn is_external(&self) -> bool {
+        self.external.is_some()
+    }
+
+    /// If so, each run needs a thread from [`on_new_thread`].
+    pub fn has_guests(&self) -> bool {
+        self.user_code.as_deref().is_some_and(UserCode::has_guests)
+    }
+
+    /// Whether the servers and clients are the model's, and there are no guests.
     pub fn is_model(&self) -> bool {
-        matches!(self, Self::Model)
+        !self.is_external() && !self.has_guests()
     }
 
     pub(crate) fn processes(&self, plan: &Plan, cluster: &Cluster) -> Processes {
-        match self {
-            Self::Model => Processes::Simulated,
-            Self::WithGuests(programs) => Processes::WithGuests(programs.clone()),
-            Self::External(engine) => Processes::External(engine.begin(plan, cluster)),
+        match &self.external {
+            Some(engine) => Processes::External(engine.begin(plan, cluster)),
+            None => Processes::Simulated,
         }
     }
 }

@@ -1,13 +1,11 @@
 //! Executes a plan: [`deploy`] builds the simulated world, and a [`Case`] advances it, injects
 //! faults and evaluates invariants and expectations.
 
-#[cfg(not(feature = "application"))]
-#[path = "no_application.rs"]
-mod application;
 mod case;
 pub mod deploy;
 mod engine;
 mod evaluation;
+mod guests;
 pub mod interactive;
 mod observation;
 pub mod real_run;
@@ -15,13 +13,11 @@ mod recording;
 mod runner;
 mod steps;
 
-#[cfg(feature = "application")]
-use ::application;
-
 pub use case::Case;
-pub use deploy::external;
+pub use deploy::{external, user_code};
 pub use engine::{Engine, STACK_SIZE, on_new_thread};
 pub use evaluation::memory;
+pub use guests::Guests;
 pub use observation::cluster_view;
 pub use observation::cluster_view::SimWorldQuery;
 pub use observation::invariant_list;
@@ -31,4 +27,3 @@ pub use recording::cluster_description;
 pub use recording::recorder::{EventListener, LogListener, RunObserver};
 pub use recording::requests::RequestFilter;
 pub use recording::traffic::TrafficWindow;
-pub use steps::application_run::ApplicationOptions;

@@ -9,11 +9,11 @@
 //! history ─► invariants, expectations, outages, timeline
 //! ```
 
-mod guests;
+mod user_code;
 
 use std::sync::Arc;
 
-use cluster::{Broker, Cluster};
+use cluster::Cluster;
 use expectations::conditions::ConditionTracker;
 use history::{NodeEvent, RealEvent};
 use invariants::InvariantFailure;
@@ -23,20 +23,18 @@ use machine::{Duration, Event, Instant, Level};
 use report::metrics::Metrics;
 use report::run::{InconclusiveKind, Outage, Run};
 use report::run_data;
-use report::time::{Micros, duration};
+use report::time::duration;
 use report::timeline::{TimelineEntry, TimelineKind};
 use report::verdict::{Conclusion, Finding};
 use scenario::action::{Action, ActionKind};
 use scenario::known_issue::KnownIssue;
 use scenario::plan::{Plan, PlannedStep};
-use world::guests::{GuestExecutor, GuestSetup};
 use world::{Fault, NodeId, Output};
 use zookeeper::event::QuorumPeerEvent;
 
-use self::guests::GuestFaults;
 use crate::case::CaseInputs;
-use crate::deploy::external::ExternalRun;
 use crate::deploy::setup::{FIRST_FETCH_BACKOFF, SetupPhase, SetupStep};
+use crate::deploy::user_code::UserCode;
 use crate::deploy::{self, Deployment, Node, Processes};
 use crate::evaluation::evaluator::{Evaluation, Evaluator};
 use crate::evaluation::memory::MemoryWatch;
@@ -50,9 +48,6 @@ use crate::observation::service_log::ServiceLog;
 use crate::recording::recorder::{Recorder, RunObserver};
 use crate::recording::summary;
 use crate::recording::timeline_entries;
-use crate::steps::application_run::{
-    self, ApplicationOptions, ApplicationRun, BaselineRun, TimelineProgress,
-};
 use crate::steps::restart_manager::{self, RestartManager};
 use crate::steps::roller::{RollEffect, Rollers};
 use crate::steps::schedule::{Schedule, ScheduledAction};
@@ -71,7 +66,7 @@ pub(crate) fn scrape_beyond_end(
         on_progress: Some(on_progress),
         ..RunObserver::default()
     };
-    let mut runner = run_to_end(plan, cluster, &mut observer, Processes::Simulated);
+    let mut runner = run_to_end(plan, cluster, &mut observer, Processes::Simulated, None);
     let until = runner.now() + extension;
     while runner.step_regardless(until) == StepOutcome::Progressed {}
     runner.deployment.history.now = runner.now();
@@ -85,35 +80,23 @@ pub(crate) fn run_to_end<'w>(
     cluster: &Cluster,
     observer: &mut RunObserver<'w>,
     processes: Processes,
+    user_code: Option<&dyn UserCode>,
 ) -> Runner<'w> {
-    let mut runner =
-        Runner::new(Arc::new(plan.clone()), cluster, std::mem::take(observer), processes);
+    let mut runner = Runner::new(
+        Arc::new(plan.clone()),
+        cluster,
+        std::mem::take(observer),
+        processes,
+        user_code,
+    );
     runner.boot_servers();
     let end = runner.end_time();
-    if runner.guests.is_some() {
+    if runner.deployment.user_code.is_some() {
         runner.run_until(end, &mut |_| false);
     } else {
         while runner.step(end) == StepOutcome::Progressed {}
     }
     runner
-}
-
-/// Runs an application without evaluating it, and returns its results.
-fn run_baseline(
-    plan: &Plan,
-    cluster: &Cluster,
-    application: ApplicationOptions,
-    external: Option<&dyn ExternalRun>,
-) -> BaselineRun {
-    let processes = match external {
-        Some(run) => Processes::External(run.begin_another(plan, cluster)),
-        None => Processes::Simulated,
-    };
-    let mut observer = RunObserver { application, ..RunObserver::default() };
-    let mut runner = run_to_end(plan, cluster, &mut observer, processes);
-    let Runner { deployment, evaluator, log, application, .. } = &mut runner;
-    evaluator.read_back(deployment, log, &mut Vec::new());
-    application.as_ref().expect("the plan has an application").finish_baseline(log, deployment)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -122,8 +105,6 @@ pub(crate) enum FinalReadBack {
     Skip,
 }
 
-/// How long an application may keep running after the scenario's `duration`.
-const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(4 * 3_600);
 /// A ZooKeeper ensemble without brokers has elected its first leader after this time.
 const ENSEMBLE_START_TIME: Duration = Duration::from_secs(3);
 /// A run is aborted after this many violations, not counting those caused by known issues.
@@ -132,9 +113,6 @@ const VIOLATIONS_MAX: usize = 20;
 /// A run in progress.
 pub(crate) struct Runner<'w> {
     pub(crate) plan: Arc<Plan>,
-    /// `None` without guest programs, and while their executor is in control.
-    guests: Option<Box<dyn GuestExecutor>>,
-    guest_faults: GuestFaults,
     pub(crate) deployment: Deployment,
     schedule: Schedule,
     setup: SetupPhase,
@@ -145,7 +123,9 @@ pub(crate) struct Runner<'w> {
     service: ServiceLog,
     warnings: Vec<String>,
     recorder: Recorder<'w>,
-    application: Option<Box<ApplicationRun>>,
+    /// How long the user's code may keep the run going after the scenario's `duration`.
+    extension: Duration,
+    is_user_code_done: bool,
     rollers: Rollers,
     memory: MemoryWatch,
     /// In a real run: the faults that are still to be applied to the real processes.
@@ -168,28 +148,10 @@ impl<'w> Runner<'w> {
         cluster: &Cluster,
         observer: RunObserver<'w>,
         processes: Processes,
+        user_code: Option<&dyn UserCode>,
     ) -> Self {
         let mut deployment =
-            deploy::deploy(&plan, cluster, processes.clone(), &observer.application.cancellation);
-        let mut guests = None;
-        if let Processes::WithGuests(programs) = &processes {
-            let brokers = Vec::from_iter(cluster.brokers.iter().map(Broker::client_address));
-            guests = Some(
-                programs.begin(GuestSetup {
-                    seed: plan.seed,
-                    nodes: deployment.add_guests(&plan, programs),
-                    bootstrap_servers: brokers.join(","),
-                    zookeeper_connect: cluster.connect_string.clone(),
-                    kafka_version: deployment.release.to_string(),
-                    workload_groups: plan
-                        .clients
-                        .iter()
-                        .filter_map(|client| client.work.group().map(str::to_owned))
-                        .collect(),
-                    has_log: observer.has_log(),
-                }),
-            );
-        }
+            deploy::deploy(&plan, cluster, processes.clone(), user_code, observer.has_log());
         let is_real = matches!(processes, Processes::Real);
         if !observer.needs_io() {
             deployment.world.record_only_exits();
@@ -218,13 +180,8 @@ impl<'w> Runner<'w> {
             let message = Message::verbatim(format!("starts with seed {}", plan.seed));
             unlogged.push(TimelineEntry::new(0, TimelineKind::Event, &plan.scenario, message));
         }
-        let application = deployment.application.site.clone().map(|site| {
-            Box::new(ApplicationRun::new(site, &plan, cluster, observer.application.clone()))
-        });
 
         Self {
-            guests,
-            guest_faults: GuestFaults::default(),
             schedule,
             setup: SetupPhase::new(&deployment),
             steps: StepExecutor::default(),
@@ -237,7 +194,11 @@ impl<'w> Runner<'w> {
             service: ServiceLog::new(&plan, &deployment, is_real),
             warnings: summary::warnings(cluster, &deployment),
             recorder: Recorder::new(observer, &plan, cluster, &deployment),
-            application,
+            extension: deployment
+                .user_code
+                .as_ref()
+                .map_or(Duration::ZERO, |code| code.extension()),
+            is_user_code_done: false,
             rollers: Rollers::default(),
             memory: MemoryWatch::start(stops_at_memory_limit),
             real_faults: if is_real { Some(Vec::new()) } else { None },
@@ -265,9 +226,7 @@ impl<'w> Runner<'w> {
     /// The latest time at which the run ends. A run with an application ends as soon as the
     /// application has caught up.
     pub(crate) fn end_time(&self) -> Instant {
-        let extension =
-            if self.plan.application.is_some() { CATCH_UP_TIME_MAX } else { Duration::ZERO };
-        Instant::ZERO + self.plan.duration + extension
+        Instant::ZERO + self.plan.duration + self.extension
     }
 
     pub(crate) fn now(&self) -> Instant {
@@ -291,13 +250,10 @@ impl<'w> Runner<'w> {
         if let Err(exceeded) = self.memory.count_step() {
             self.evaluator.abort_for_memory(exceeded);
         }
-        let is_over = match &self.application {
-            Some(application) if application.must_stop() => {
-                self.evaluator.interrupt();
-                true
-            }
-            Some(application) => self.evaluator.is_cut_short() || application.is_done(),
-            None => self.evaluator.ends_early(),
+        let is_over = if self.extension == Duration::ZERO {
+            self.evaluator.ends_early()
+        } else {
+            self.is_extended_run_over()
         };
         if self.log.other_violations >= VIOLATIONS_MAX || is_over {
             return StepOutcome::Finished;
@@ -418,8 +374,8 @@ impl<'w> Runner<'w> {
 
         let failures = self.evaluator.check_event(node, event, &self.deployment);
         if let NodeEvent::KafkaClient(event) = event {
-            if let Some(application) = &mut self.application {
-                application.on_client_event(node, event, &self.deployment);
+            if let Some(code) = &self.deployment.user_code {
+                code.on_client_event(node, event);
             }
         } else if let NodeEvent::Real(RealEvent::Logged { level, text }) = event {
             if *level > Level::Debug && self.recorder.builds_recording() {
@@ -583,7 +539,7 @@ impl<'w> Runner<'w> {
             let message = message!("process-exited", "exits with code {code}: {why}");
             let is_decisive = code != 0
                 && (self.deployment.clients.contains(&node)
-                    || self.deployment.application.instances.contains(&node));
+                    || self.deployment.application_instances.contains(&node));
             let kind = if is_decisive { TimelineKind::KeyEvent } else { TimelineKind::Event };
             self.log.add_line(now, kind, world.name_of(node), message);
             if let Some(pause) = self.restart_manager.exited(node, code, now) {
@@ -606,27 +562,7 @@ impl<'w> Runner<'w> {
             self.schedule(client.start.max(at), ScheduledAction::StartClient(node));
             self.evaluator.note_late_start(client.start, at, &plan, &self.log);
         }
-        let nodes = &self.deployment.application;
-        let first = if nodes.preloaders.is_empty() { &nodes.instances } else { &nodes.preloaders };
-        for node in [&self.deployment.guests[..], &first[..]].concat() {
-            self.schedule(at, ScheduledAction::StartClient(node));
-        }
-        if let Some(application) = &mut self.application {
-            application.start(at);
-            self.schedule(at, ScheduledAction::PollApplication);
-        }
-    }
-
-    fn poll_application(&mut self, now: Instant) {
-        let timeline = TimelineProgress {
-            is_over: now >= Instant::ZERO + self.plan.duration || self.evaluator.ends_early(),
-            has_pending_steps: self.schedule.has_pending_steps(),
-            last_step_at: self.log.steps.last().map(|step| Instant::from_micros(step.at.micros())),
-        };
-        let application = self.application.as_mut().expect("the application has started");
-        let faults = application.poll(&timeline, &self.deployment, &self.restart_manager);
-        self.inject(&faults);
-        self.schedule(now + application_run::POLL_INTERVAL, ScheduledAction::PollApplication);
+        self.start_user_code(at);
     }
 
     fn start_kafka_clients(&mut self, at: Instant) {
@@ -679,7 +615,7 @@ impl<'w> Runner<'w> {
             }
             ScheduledAction::Evaluate | ScheduledAction::RequestFaultEnds => {}
             ScheduledAction::PollRoll(index) => self.poll_roll(index, now),
-            ScheduledAction::PollApplication => self.poll_application(now),
+            ScheduledAction::PollUserCode => self.poll_user_code(now),
         }
         self.evaluate(now);
     }
@@ -764,7 +700,9 @@ impl<'w> Runner<'w> {
             steps.prepare(step, undo, plan, deployment, schedule, restart_manager);
         if undo.is_none() {
             self.evaluator.step_executed(&step.action);
-            self.guest_faults.add(step, &faults, &self.deployment);
+            if let Some(code) = &self.deployment.user_code {
+                code.on_step(step, &faults, &self.deployment);
+            }
         }
         let is_fault = undo.is_none() && step.action.kind.is_disturbance();
         self.evaluator.expectations.action_executed(now, is_fault);
@@ -838,12 +776,13 @@ impl<'w> Runner<'w> {
             faults.push(fault.clone());
         }
         if let Fault::Pause { node } | Fault::Resume { node } = *fault
-            && let Some(bridge) = self.deployment.world.machine(node).and_then(Node::bridge)
+            && let Some(Node::Application(process)) =
+                self.deployment.world.machine(node).map(Node::behind_proxy)
         {
             if matches!(fault, Fault::Pause { .. }) {
-                bridge.pause();
+                process.pause();
             } else {
-                bridge.resume();
+                process.resume();
             }
         }
 
@@ -920,7 +859,7 @@ impl<'w> Runner<'w> {
             self.evaluator.is_cut_short() || self.log.other_violations >= VIOLATIONS_MAX;
         let is_over = self.now() >= Instant::ZERO + self.plan.duration
             || self.evaluator.ends_early()
-            || self.application.as_ref().is_some_and(|application| application.is_done());
+            || self.is_user_code_done;
         is_over && !is_aborted
     }
 
@@ -935,14 +874,14 @@ impl<'w> Runner<'w> {
             self.check_for_deadlock(node);
         }
         let is_complete = self.is_complete();
-        let untested_guests = self.finish_guests(is_complete);
+        let missing_code = self.stop_user_code(is_complete);
         let (metrics, requests) = self.recorder.finish_monitoring(&self.deployment);
 
         let Self { plan, deployment, steps, evaluator, log, service, .. } = &mut self;
         let violations_before_end = log.violations.len();
         let Evaluation { mut expectations, exemptions, losses, metadata_loss, mut inconclusive } =
             evaluator.finish(plan, deployment, steps, log, is_complete);
-        inconclusive.extend(untested_guests);
+        inconclusive.extend(missing_code);
 
         let clients = summary::clients(plan, deployment);
         let readers = summary::readers(&deployment.history.kafka);
@@ -989,18 +928,7 @@ impl<'w> Runner<'w> {
             FinalReadBack::Skip => Vec::new(),
         };
 
-        let application = self.application.map(|application| {
-            let external = self.deployment.processes.external.clone();
-            application.finish(
-                end,
-                &self.deployment,
-                &mut self.log,
-                &mut inconclusive,
-                &move |plan, cluster, options| {
-                    run_baseline(plan, cluster, options, external.as_deref())
-                },
-            )
-        });
+        let application = self.evaluate_user_code(end, &mut inconclusive);
 
         let view = self.steps.view(&self.plan, &self.deployment);
         let recording = self.recorder.finish_recording(

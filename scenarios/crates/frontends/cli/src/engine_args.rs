@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use apache::EngineOptions;
+use application::ApplicationOptions;
 use clap::{Args, ValueEnum, ValueHint};
 use cluster::Cluster;
 use cluster::shell::quote;
@@ -37,6 +38,11 @@ pub struct EngineArgs {
     pub cold_start: bool,
 }
 
+/// The model, and the scenario's application if it has one.
+pub fn model_engine() -> Engine {
+    Engine::MODEL.with_user_code(ApplicationOptions::default())
+}
+
 impl EngineArgs {
     /// A saved run provides the defaults.
     pub fn create(
@@ -53,7 +59,7 @@ impl EngineArgs {
                 return Err(CommandError::usage(message, "add `--engine apache`"));
             }
             check_model_support(scenario, cluster)?;
-            return Ok(Engine::Model);
+            return Ok(model_engine());
         }
 
         let options = EngineOptions {
@@ -62,7 +68,8 @@ impl EngineArgs {
             is_cold_start: self.cold_start,
             trace_directory: std::env::var_os(TRACE_VARIABLE).map(PathBuf::from),
         };
-        Ok(apache::engine(options.for_scenario(scenario, cluster)?)?)
+        let engine = apache::engine(options.for_scenario(scenario, cluster)?)?;
+        Ok(engine.with_user_code(ApplicationOptions::default()))
     }
 
     /// Formats these options as shell arguments.

@@ -21,7 +21,7 @@ use scenario::expect::Expectations;
 use scenario::kafka_variant::KafkaVariant;
 use scenario::{Scenario, ScenarioError, TargetCluster, move_to_variant, plan, record};
 
-use crate::engine_args::{EngineArgs, EngineName};
+use crate::engine_args::{EngineArgs, EngineName, model_engine};
 use crate::error::CommandError;
 use crate::options::{DenyArgs, RequestedKafka, parse_kafka_version};
 use crate::{library, terminal};
@@ -366,7 +366,7 @@ impl TargetArgs {
             chaos,
             kafka_variant,
             deny,
-            engine: Engine::Model,
+            engine: model_engine(),
             apache: None,
         })
     }
@@ -599,7 +599,7 @@ pub fn load_scenario(
         chaos: None,
         kafka_variant: None,
         deny: DenyArgs::default(),
-        engine: Engine::Model,
+        engine: model_engine(),
         apache: None,
     })
 }

@@ -10,7 +10,7 @@ use render::{html, text};
 use report::replay::Build;
 use report::run::{Run, Verdict, Violation};
 use report::style::{Style, format_seconds, pluralize};
-use runner::{Engine, on_new_thread};
+use runner::on_new_thread;
 use scenario::record;
 
 use crate::guest_code::Journal;
@@ -54,7 +54,7 @@ fn investigate(case: &TestCase, run: &Run) -> Explanation {
     let mut remark = String::new();
 
     // Each run of an application or of Apache's code takes seconds.
-    let is_cheap = run.application.is_none() && !matches!(case.engine, Engine::External(_));
+    let is_cheap = run.application.is_none() && !case.engine.is_external();
     if is_cheap && let Some((smaller, steps_before)) = shrink(case, run) {
         let steps = pluralize(smaller.scenario.steps.len() as u64, "step", "steps");
         if smaller.scenario.steps.len() < steps_before {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 pub(crate) use ::guest::Journal;
 use ::guest::{Programs, Role};
-use runner::Engine;
+use runner::{Engine, Guests};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GuestCode(pub Programs);
@@ -13,7 +13,10 @@ pub(crate) struct GuestCode(pub Programs);
 impl GuestCode {
     /// `None` if the test has no such code.
     pub fn engine(&self) -> Option<Engine> {
-        if self.0.is_empty() { None } else { Some(Engine::WithGuests(Arc::new(self.0.clone()))) }
+        if self.0.is_empty() {
+            return None;
+        }
+        Some(Engine::MODEL.with_user_code(Guests(Arc::new(self.0.clone()))))
     }
 
     pub fn servers(&self) -> Vec<String> {

@@ -335,8 +335,17 @@ impl Scenario {
         true
     }
 
-    #[cfg_attr(not(feature = "apache"), expect(unused_variables))]
     pub(crate) fn engine(&self, cluster: &Cluster) -> Result<Engine, ScenarioError> {
+        let engine = self.engine_without_application(cluster)?;
+        #[cfg(feature = "application")]
+        if self.scenario.application.is_some() {
+            return Ok(engine.with_user_code(::application::ApplicationOptions::default()));
+        }
+        Ok(engine)
+    }
+
+    #[cfg_attr(not(feature = "apache"), expect(unused_variables))]
+    fn engine_without_application(&self, cluster: &Cluster) -> Result<Engine, ScenarioError> {
         #[cfg(feature = "apache")]
         if let Some(options) = self.apache.clone() {
             return Ok(apache::engine(options.for_scenario(&self.scenario, cluster)?)?);

@@ -53,7 +53,7 @@ impl TestCase {
     }
 
     pub fn has_guests(&self) -> bool {
-        matches!(self.engine, Engine::WithGuests(_))
+        self.engine.has_guests()
     }
 
     /// The command that reruns the current test with this seed.

@@ -56,7 +56,7 @@ impl Candidate {
         let (mut plan, mut cluster) = (case.plan().clone(), case.cluster().clone());
         self.apply(&mut plan, &mut cluster);
         let mut observer = RunObserver { builds_recording: true, ..RunObserver::default() };
-        let changed = Case::of_plan(plan, &cluster).ignoring_cluster_files();
+        let changed = Case::of_plan(plan, &cluster).on(case.engine()).ignoring_cluster_files();
         (self.change.to_string(), changed.run_with(&mut observer))
     }
 }
@@ -126,7 +126,7 @@ impl<'a> Reruns<'a> {
         let (budget, threads) = if !run.is_reproducible() {
             // A re-run would differ even without a change, so it could prove nothing.
             (0, 1)
-        } else if run.application.is_some() || matches!(engine, Engine::External(_)) {
+        } else if run.application.is_some() || engine.is_external() {
             (SLOW_RERUNS, 1)
         } else {
             // Large runs are re-run one at a time, to limit the memory.

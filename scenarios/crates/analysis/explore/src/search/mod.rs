@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use application::ApplicationOptions;
 use cluster::Cluster;
 use invariants::application::{LOST, RECOVERS};
 use kafka_wire::Api;
@@ -19,7 +20,7 @@ use render::search::{PointOutcome, Search, TriedPoint};
 use report::application::{ApplicationReport, ClientProfile};
 use report::batch::SweptRun;
 use report::run::{InconclusiveKind, InconclusiveReason, Run, Verdict};
-use runner::{ApplicationOptions, Case, Engine, RunObserver};
+use runner::{Case, Engine, RunObserver};
 use scenario::application::Application;
 use scenario::build::{self, Builder};
 use scenario::expect::Expectations;
@@ -74,7 +75,7 @@ pub struct SearchOptions<'a> {
 
 impl Default for SearchOptions<'_> {
     fn default() -> Self {
-        Self::on_engine(Engine::Model)
+        Self::on_engine(Engine::MODEL)
     }
 }
 
@@ -176,7 +177,11 @@ pub fn search(
     let jobs = if application.has_outside_state() { 1 } else { options.jobs.unwrap_or(cores) };
     let notes = Vec::new();
     let cancellation = options.cancellation.with_limit(options.time_limit);
-    let shortcuts = ApplicationOptions { cancellation, ..ApplicationOptions::default() };
+    let shortcuts = ApplicationOptions {
+        baselines: Some(Arc::default()),
+        cancellation,
+        ..ApplicationOptions::default()
+    };
     let searcher = Searcher { target, cluster, options, base, application, jobs, notes, shortcuts };
 
     // Some runs execute on the searcher's own thread, which therefore needs a large stack.
@@ -650,10 +655,10 @@ impl Searcher<'_> {
 
         let cluster =
             self.target.resolve(scenario).expect("an injection point is valid for any cluster");
-        let case = Case::new(scenario, &cluster, self.options.seed).on(&self.options.engine);
         let has_shortcuts = !application.is_exact;
-        let observer =
-            RunObserver { application, ..RunObserver::default() }.with_report(case.plan());
+        let engine = self.options.engine.with_user_code(application);
+        let case = Case::new(scenario, &cluster, self.options.seed).on(&engine);
+        let observer = RunObserver::default().with_report(case.plan());
         let mut running = case.start(observer);
         if running.run_until(machine::Instant::NEVER, &mut |_| is_cancelled()) {
             return None;

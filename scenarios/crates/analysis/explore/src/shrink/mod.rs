@@ -110,7 +110,7 @@ pub fn shrink(
         ControlFlow::Continue(())
     };
     shrink_on(
-        &Engine::Model,
+        &Engine::MODEL,
         scenario,
         cluster,
         &[],
@@ -182,7 +182,7 @@ pub fn shrink_on(
     } else if shrinker.violation.is_expectation() && is_random {
         shrinker.reduce_faults();
     } else {
-        if matches!(engine, Engine::External(_)) {
+        if engine.is_external() {
             shrinker.remove_aftermath(&first.steps);
         }
         shrinker.remove_recovery();

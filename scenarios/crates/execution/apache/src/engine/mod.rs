@@ -44,7 +44,7 @@ use crate::error::LaunchError;
 /// The platform is not supported, or no temporary directory can be created.
 pub fn engine(options: EngineOptions) -> Result<Engine, LaunchError> {
     let installation = Arc::new(Installation::new(options)?);
-    Ok(Engine::External(Arc::new(ApacheEngine(installation))))
+    Ok(Engine { external: Some(Arc::new(ApacheEngine(installation))), user_code: None })
 }
 
 struct ApacheEngine(Arc<Installation>);

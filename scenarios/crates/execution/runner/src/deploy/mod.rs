@@ -1,8 +1,6 @@
 //! Deploys a cluster and the clients of a plan in a simulated world.
 
 mod admin_tools;
-#[cfg(feature = "application")]
-mod application_nodes;
 mod client_configs;
 mod client_network;
 mod ensemble_choice;
@@ -16,6 +14,7 @@ mod node_changes;
 mod notices;
 mod process_factory;
 pub(crate) mod setup;
+pub mod user_code;
 
 use std::cell::RefCell;
 use std::net::Ipv4Addr;
@@ -46,7 +45,6 @@ use zookeeper::client::ConnectString;
 use zookeeper::config::{ConfigWarningKind, QuorumPeerConfig};
 use zookeeper::workload::{WorkloadClient, WorkloadConfig, WorkloadKind};
 
-use crate::application::{Cancellation, RunSetup};
 use crate::deploy::external::Program;
 pub use admin_tools::AdminTools;
 use client_configs::ClientConfigs;
@@ -60,12 +58,15 @@ use node_changes::{NodeChanges, ServerConfig, StartConfig};
 pub use notices::Notices;
 use process_factory::ProcessFactory;
 pub use process_factory::Processes;
+use user_code::{ApplicationProcess, TopicRole, UserCode, UserCodeRun};
 
 /// How long a process takes to open a file that existed when it started.
 const FILE_OPEN_TIME: Duration = Duration::from_micros(200);
 
 /// A simulated world with all nodes. None of them is started yet.
 pub struct Deployment {
+    /// The application or the guests. It comes first, so that tasks are dropped before their nodes.
+    pub user_code: Option<Rc<dyn UserCodeRun>>,
     /// The simulated world.
     pub world: World<Node>,
     /// Node ids by name.
@@ -84,7 +85,10 @@ pub struct Deployment {
     pub guests: Vec<NodeId>,
     /// The `java` clients and the tools that steps run.
     pub(crate) java_programs: SortedMap<NodeId, Rc<JavaProgram>>,
-    pub(crate) application: ApplicationNodes,
+    /// The instances of the user's application.
+    pub application_instances: Vec<NodeId>,
+    /// Empty if the plan has no application.
+    pub(crate) application_name: String,
     pub admin_tools: AdminTools,
     /// The nodes that run in a container and whose server can start.
     pub containers: SortedMap<NodeId, Container>,
@@ -116,25 +120,13 @@ pub struct Deployment {
     pub(crate) processes: ProcessFactory,
 }
 
-/// The nodes of the user's application; empty if the plan has none.
-#[derive(Default)]
-pub(crate) struct ApplicationNodes {
-    pub instances: Vec<NodeId>,
-    /// The producers of the application's input, in the order of `InputOptions::topics`.
-    #[cfg(feature = "application")]
-    pub feeders: Vec<NodeId>,
-    /// The producers that must finish before the instances start.
-    pub preloaders: Vec<NodeId>,
-    /// The state that the application's processes share.
-    pub site: Option<Rc<RunSetup>>,
-}
-
 /// Deploys a cluster and the clients of the plan. Each client gets its own host.
 pub fn deploy(
     plan: &Plan,
     cluster: &Cluster,
     processes: Processes,
-    cancellation: &Cancellation,
+    user_code: Option<&dyn UserCode>,
+    has_log: bool,
 ) -> Deployment {
     let mut world = World::new(plan.seed);
     world.set_hardware(Hardware {
@@ -164,7 +156,13 @@ pub fn deploy(
         clients: Vec::new(),
         guests: Vec::new(),
         java_programs: SortedMap::new(),
-        application: ApplicationNodes::default(),
+        user_code: None,
+        application_instances: Vec::new(),
+        application_name: plan
+            .application
+            .as_ref()
+            .map(|application| application.name.clone())
+            .unwrap_or_default(),
         admin_tools: AdminTools::default(),
         containers: SortedMap::new(),
         release: cluster
@@ -238,15 +236,17 @@ pub fn deploy(
         // Its Kafka requests are observed, but not the topics that it changes through ZooKeeper.
         deployment.history.has_guests |= !deployment.servers.is_empty();
     }
-    #[cfg(not(feature = "application"))]
-    assert!(plan.application.is_none(), "this build lacks the feature `application`");
-    #[cfg(not(feature = "application"))]
-    let _ = cancellation;
-    #[cfg(feature = "application")]
-    if let Some(application) = &plan.application {
-        deployment.add_application(application, cancellation);
+    // Fingerprints depend on the order of the nodes: an application comes before the admin tools,
+    // and guests come after them.
+    let has_guests = user_code.is_some_and(UserCode::has_guests);
+    if has_guests {
+        deployment.add_admins(plan);
     }
-    deployment.add_admins(plan);
+    deployment.user_code =
+        user_code.and_then(|code| code.deploy(plan, cluster, &mut deployment, has_log));
+    if !has_guests {
+        deployment.add_admins(plan);
+    }
 
     deployment.notices.extend(cluster.not_deployed.iter().cloned());
     deployment.notices.remove_duplicates();
@@ -281,6 +281,16 @@ impl Deployment {
         let host = self.world.host_of(node);
         let other_host = self.world.host_of(other);
         self.world.reachable(host, other_host) && self.world.reachable(other_host, host)
+    }
+
+    /// The addresses at which clients reach the brokers.
+    pub fn broker_addresses(&self) -> &[String] {
+        &self.network.broker_addresses
+    }
+
+    /// See [`UserCodeRun::topic_role`].
+    pub(crate) fn topic_role(&self, topic: &str) -> Option<TopicRole> {
+        self.user_code.as_ref()?.topic_role(topic)
     }
 
     /// The nodes with these names. Unknown names are skipped.
@@ -685,7 +695,7 @@ impl Deployment {
 
     /// Adds a producer, consumer or admin tool on its own host. If any of its bootstrap servers is
     /// in the observed cluster, it connects only to that cluster.
-    fn add_kafka_client(&mut self, mut config: ClientConfig) -> NodeId {
+    pub fn add_kafka_client(&mut self, mut config: ClientConfig) -> NodeId {
         if let ClientKind::Consumer(ConsumerConfig { group: Some(group), .. }) = &mut config.kind
             && matches!(group.protocol, GroupProtocol::Consumer { .. })
         {
@@ -847,6 +857,11 @@ impl Deployment {
         self.client_configs.get(node)
     }
 
+    /// Changes what the later processes of a producer, a consumer or an admin tool do.
+    pub fn set_client_kind(&self, node: NodeId, kind: ClientKind) {
+        self.client_configs.edit(node).expect("the node is a Kafka client").kind = kind;
+    }
+
     /// The time between two batches of the named client; `None` unless it is a producer.
     pub(crate) fn send_interval(&self, name: &str) -> Option<Duration> {
         self.client_configs.send_interval(*self.nodes.get(name)?)
@@ -898,7 +913,7 @@ impl Deployment {
             command: (&admin.command).into(),
             timeout: admin.timeout.unwrap_or(self.release.client_defaults.admin_timeout),
             // The model's batches are identified by their checksums. Those of real clients are not.
-            keeps_payloads: self.application.site.is_some() || !self.processes.runs_model(),
+            keeps_payloads: !self.application_instances.is_empty() || !self.processes.runs_model(),
         };
         self.add_kafka_client(ClientConfig {
             id: name,
@@ -923,6 +938,20 @@ impl Deployment {
         });
         self.java_programs.insert(node, program);
         node
+    }
+
+    /// Adds an instance of the application on its own host. `make` creates each of its processes.
+    pub fn add_application_instance(
+        &mut self,
+        name: &str,
+        container: Container,
+        make: impl Fn(&str) -> Box<dyn ApplicationProcess> + 'static,
+    ) {
+        let host = self.network.add_client_host(&mut self.world, name);
+        let node = self.add_node(name, host, move |start| Node::Application(make(&start.node)));
+        self.containers.insert(node, container);
+        self.application_instances.push(node);
+        self.history.has_guests = true;
     }
 
     /// Adds the plan's guests for which there is a program.

@@ -16,8 +16,8 @@ use zookeeper::event::QuorumPeerEvent;
 use zookeeper::quorum_peer::{QuorumPeer, QuorumPeerView};
 use zookeeper::workload::{WorkloadClient, WorkloadClientView};
 
-use crate::application::Bridge;
 use crate::deploy::external::{ExternalProcess, ExternalRun, Program};
+use crate::deploy::user_code::ApplicationProcess;
 
 /// The exit code and reason of a real process, once it has exited.
 pub type RealExit = Rc<RefCell<Option<(i32, String)>>>;
@@ -35,7 +35,7 @@ pub enum Node {
     /// A producer, a consumer or an admin tool.
     KafkaClient(Box<kafka_client::Client>),
     /// A process of the user's application.
-    Application(Box<Bridge>),
+    Application(Box<dyn ApplicationProcess>),
     /// A client, server or application behind a proxy, used when a step is triggered by one of its
     /// requests.
     Proxied(Box<Proxy<Node>>),
@@ -97,15 +97,6 @@ impl Node {
         }
     }
 
-    /// Returns the bridge to the application process, if this node runs the application.
-    pub(crate) fn bridge(&self) -> Option<&Bridge> {
-        match self {
-            Self::Application(bridge) => Some(bridge),
-            Self::Proxied(proxy) => proxy.client().bridge(),
-            _ => None,
-        }
-    }
-
     pub(super) fn kafka_client_mut(&mut self) -> Option<&mut kafka_client::Client> {
         match self {
             Self::KafkaClient(client) => Some(client),
@@ -142,7 +133,7 @@ impl Machine for Node {
             Self::ZooKeeperShell(shell) => {
                 cx.with_component("shell", NodeEvent::Broker, |cx| shell.handle(input, cx))
             }
-            Self::Application(bridge) => bridge.handle(input, cx),
+            Self::Application(process) => process.handle(input, cx),
             Self::Proxied(proxy) => proxy.handle(input, cx),
             Self::External(process) => process.handle(input, cx),
             Self::Real(exit) => {
@@ -170,7 +161,7 @@ impl Machine for Node {
             Self::Guest(process) => process.wake_at(),
             Self::External(process) => process.wake_at(),
             Self::ZooKeeperShell(shell) => shell.wake_at(),
-            Self::Application(bridge) => bridge.wake_at(),
+            Self::Application(process) => process.wake_at(),
             Self::Proxied(proxy) => proxy.wake_at(),
             Self::FailsToStart(_) | Self::Real(_) => None,
         }

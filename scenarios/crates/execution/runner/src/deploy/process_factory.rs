@@ -3,13 +3,11 @@
 
 use std::cell::RefCell;
 use std::rc::Rc;
-use std::sync::Arc;
 
 use kafka_proxy::{Proxy, Rule, Rules};
 use machine::{Duration, SortedMap};
 use scenario::action::ActionKind;
 use scenario::plan::{Plan, Trigger};
-use world::guests::GuestPrograms;
 use world::{HostId, NodeId, ProcessStart, World};
 
 use super::external::ExternalRun;
@@ -19,8 +17,6 @@ use super::node::{Node, RealExit};
 #[derive(Clone)]
 pub enum Processes {
     Simulated,
-    /// The model's processes, and a test's guest programs.
-    WithGuests(Arc<dyn GuestPrograms>),
     /// Another engine provides the processes, which run in the simulated world.
     External(Rc<dyn ExternalRun>),
     /// The simulation only keeps track of faults. See [`crate::real_run`].
@@ -38,7 +34,7 @@ pub(crate) struct ProcessFactory {
 impl ProcessFactory {
     pub(super) fn new(processes: Processes, plan: &Plan) -> Self {
         let (external, real_exits) = match processes {
-            Processes::Simulated | Processes::WithGuests(_) => (None, None),
+            Processes::Simulated => (None, None),
             Processes::External(run) => (Some(run), None),
             Processes::Real => (None, Some(SortedMap::new())),
         };

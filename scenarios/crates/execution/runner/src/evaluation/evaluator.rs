@@ -76,7 +76,7 @@ pub(crate) struct Evaluation {
 impl Evaluator {
     pub fn new(plan: &Plan, cluster: &Cluster, processes: &Processes) -> Self {
         let invariants = match processes {
-            Processes::Simulated | Processes::WithGuests(_) => Vec::from_iter(ALL_INVARIANTS),
+            Processes::Simulated => Vec::from_iter(ALL_INVARIANTS),
             Processes::Real => Vec::from_iter(REAL_RUN_INVARIANTS),
             Processes::External(run) => ALL_INVARIANTS
                 .iter()
@@ -398,12 +398,7 @@ impl Evaluator {
         let Deployment { history, world, .. } = deployment;
         let failures = self.invariants.finish(history, &SimWorldQuery(world));
         self.add_failures(failures, end, false, deployment, log);
-        verdict::evaluate_losses(
-            plan,
-            deployment.application.site.as_deref(),
-            &mut self.invariants,
-            log,
-        )
+        verdict::evaluate_losses(plan, deployment, &mut self.invariants, log)
     }
 
     fn finish_expectations(

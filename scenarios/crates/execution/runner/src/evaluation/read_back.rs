@@ -169,9 +169,9 @@ impl ReadBack<'_> {
                 if let KafkaClientEvent::ReadBack(contents) = event {
                     failures.extend(found);
                     log.read_back = Some(contents.to_string());
-                    if let Some(site) = &deployment.application.site {
+                    if let Some(code) = &deployment.user_code {
                         for (name, fetched) in &contents.logs {
-                            if site.uses_topic(&name.topic) {
+                            if code.topic_role(&name.topic).is_some() {
                                 log.application_logs.insert(name.clone(), fetched.clone());
                             }
                         }

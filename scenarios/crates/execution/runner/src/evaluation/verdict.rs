@@ -14,8 +14,8 @@ use report::run::{
 use scenario::action::ActionKind;
 use scenario::plan::Plan;
 
-use crate::application::RunSetup;
 use crate::deploy::Deployment;
+use crate::deploy::user_code::TopicRole;
 use crate::observation::cluster_view::ClusterView;
 use crate::observation::invariant_list::EXPECT;
 use crate::observation::run_log::RunLog;
@@ -25,7 +25,7 @@ use crate::observation::run_log::RunLog;
 /// application's verdict, which knows whether the application produced it again.
 pub(crate) fn evaluate_losses(
     plan: &Plan,
-    application: Option<&RunSetup>,
+    deployment: &Deployment,
     invariants: &mut InvariantSet,
     log: &mut RunLog,
 ) -> Vec<AllowedLoss> {
@@ -42,7 +42,7 @@ pub(crate) fn evaluate_losses(
         });
         if let Some(index) = index {
             losses[index].records = losses[index].records.max(loss.records);
-        } else if application.is_none_or(|application| !application.is_result_topic(&loss.topic)) {
+        } else if deployment.topic_role(&loss.topic) != Some(TopicRole::Results) {
             let allowance = format!(
                 "{{ records = \"acked({})\", rule = \"{}\" }}",
                 loss.topic,

@@ -340,8 +340,8 @@ impl Scraper {
     }
 
     fn scrape_application(&mut self, deployment: &Deployment) {
-        let Some(site) = &deployment.application.site else { return };
-        self.add_all(ScrapeTarget::Application, site.scrape(&deployment.history).samples);
+        let Some(code) = &deployment.user_code else { return };
+        self.add_all(ScrapeTarget::Application, code.scrape(&deployment.history));
     }
 
     fn add_all(&mut self, target: ScrapeTarget, samples: Vec<Sample>) {
@@ -370,9 +370,7 @@ impl Scraper {
                 ScrapeTarget::Cluster => "",
                 ScrapeTarget::Node(node) => deployment.world.name_of(node),
                 ScrapeTarget::Reader(index) => &deployment.history.kafka.readers[index].name,
-                ScrapeTarget::Application => {
-                    deployment.application.site.as_ref().map_or("", |site| &site.application.name)
-                }
+                ScrapeTarget::Application => &deployment.application_name,
             };
             for (labels, mut series) in all {
                 series.close_gap(metrics.scrapes);

@@ -28,7 +28,6 @@ use crate::recording::logs::znodes::ZnodeRecorder;
 use crate::recording::recording_builder::RecordingBuilder;
 use crate::recording::requests::{RequestFilter, RequestRecorder};
 use crate::recording::traffic::{TrafficRecorder, TrafficWindow};
-use crate::steps::application_run::ApplicationOptions;
 
 /// How often progress is reported, in simulated time.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
@@ -56,8 +55,6 @@ pub struct RunObserver<'a> {
     pub scrapes: Option<ScrapeOptions>,
     /// The requests to record for [`report::run_data::requests`].
     pub requests: Option<RequestFilter>,
-    /// What a run with an application may reuse from earlier runs.
-    pub application: ApplicationOptions,
     /// Whether the run ends as inconclusive at [the memory limit](crate::evaluation::memory). Set
     /// it only if the run's own verdict is reported: an analysis would mistake a stopped run for a
     /// harmless one.

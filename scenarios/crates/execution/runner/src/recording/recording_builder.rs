@@ -137,7 +137,7 @@ impl RecordingBuilder {
             });
         }
 
-        let mut instances = deployment.application.instances.clone();
+        let mut instances = deployment.application_instances.clone();
         instances.extend(plan.java_clients.iter().map(|client| deployment.nodes[&client.id]));
         let clients = plan.clients.iter().zip(&deployment.clients).map(|(client, node)| Client {
             operation: format!("{}({})", client.work.keyword(), client.id),

@@ -1,8 +1,6 @@
 //! Decides which faults to apply and when: the scenario's steps, and what operators and platforms
 //! do.
 
-#[cfg_attr(not(feature = "application"), path = "no_application_run.rs")]
-pub(crate) mod application_run;
 pub(crate) mod fault_injection;
 pub(crate) mod overlapping_faults;
 pub(crate) mod restart_manager;

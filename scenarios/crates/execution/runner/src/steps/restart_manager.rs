@@ -240,7 +240,6 @@ impl RestartManager {
     }
 
     /// Whether a step has stopped the container.
-    #[cfg(feature = "application")]
     pub fn is_stopped(&self, node: NodeId) -> bool {
         self.containers.get(&node).is_some_and(|container| container.is_stopped)
     }

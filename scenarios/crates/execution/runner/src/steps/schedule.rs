@@ -25,7 +25,7 @@ pub(crate) enum ScheduledAction {
     StartAfterExit(NodeId),
     /// An expectation's time window begins or ends.
     Evaluate,
-    PollApplication,
+    PollUserCode,
     /// Continues the `roll` of the step with this index.
     PollRoll(usize),
     /// A request fault with a `for` duration ends.

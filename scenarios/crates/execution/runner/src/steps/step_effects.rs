@@ -247,7 +247,7 @@ impl StepEffects {
             match *fault {
                 Fault::Restart { node }
                     if (waits_for_exit
-                        || deployment.application.instances.contains(&node)
+                        || deployment.application_instances.contains(&node)
                         || deployment.java_programs.contains_key(&node)
                         || deployment.guests.contains(&node))
                         && self.is_stopping(node, deployment) =>

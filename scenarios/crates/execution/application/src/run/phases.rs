@@ -7,40 +7,29 @@
 //! ```
 //!
 //! With `preload`, the phase Preloading comes first.
-//!
-//! Afterwards, fault-free runs with the same inputs determine which results were due.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use application::verdict::{self, RunEnd};
-use application::{
-    BaselineInput, Cancellation, Expected, FIRST_INPUT_ID, Observation, ProcessCache, RequestStorm,
-    RunSetup, Signal,
-};
-use cluster::Cluster;
 use history::WorldQuery;
-use invariants::InvariantFailure;
-use kafka_client::cluster_contents::Visibility;
 use kafka_client::event::KafkaClientEvent;
-use kafka_wire::id::{Offset, TransactionResult};
+use kafka_wire::id::TransactionResult;
 use kafka_wire::topic_names;
-use locales::Message;
 use machine::{Duration, Instant, Machine};
-use report::application::ApplicationReport;
-use report::failure_id::FailureReason;
-use report::run::{InconclusiveKind, InconclusiveReason};
+use runner::SimWorldQuery;
+use runner::deploy::{Deployment, NodeView};
+use runner::user_code::TimelineProgress;
 use scenario::application_io::HttpInput;
-use scenario::plan::Plan;
 use world::{Fault, NodeId};
 
-use crate::deploy::{Deployment, NodeView};
-use crate::observation::cluster_view::SimWorldQuery;
-use crate::observation::run_log::RunLog;
-use crate::steps::restart_manager::RestartManager;
+use super::ApplicationOptions;
+use super::baseline_cache::BaselineKey;
+use super::nodes::InputProducers;
+use crate::call_log::Signal;
+use crate::ids;
+use crate::setup::RunSetup;
 
-pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The time within which the application must send its first request.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the input is held back while the application fetches from only some of the partitions.
@@ -64,62 +53,6 @@ const FINAL_REQUESTS_MAX: u64 = 1_000;
 const SETTLE_TIME: Duration = Duration::from_secs(1);
 /// The limit on the input of a scenario without `records`.
 const INPUTS_MAX: u64 = 1_000_000;
-/// Baselines use a moderate rate, so that they show which results a backlog must have too.
-const BASELINE_RATE_MAX: u64 = 100;
-/// How much longer than its input a baseline run may last.
-const BASELINE_SPARE_TIME: Duration = Duration::from_secs(3_600);
-/// HTTP requests with different keys may be reordered too, as if they were in this many partitions.
-const HTTP_INPUT_PARTITIONS: usize = 3;
-
-/// The baselines of one application on one cluster, keyed by its `keys` setting and input ids.
-#[derive(Default)]
-pub struct BaselineCache(Mutex<BTreeMap<BaselineKey, Arc<Expected>>>);
-
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct BaselineKey {
-    keys: Option<u64>,
-    inputs: Vec<u64>,
-}
-
-impl BaselineKey {
-    fn new(site: &RunSetup, input_ids: &[u64]) -> Self {
-        Self { keys: site.application.input.keys, inputs: Expected::inputs_for(site, input_ids) }
-    }
-}
-
-impl BaselineCache {
-    fn get(&self, key: &BaselineKey) -> Option<Arc<Expected>> {
-        self.0.lock().expect("no thread panics while it holds the lock").get(key).cloned()
-    }
-
-    fn insert(&self, key: BaselineKey, expected: Arc<Expected>) {
-        self.0.lock().expect("no thread panics while it holds the lock").insert(key, expected);
-    }
-}
-
-/// The shortcuts for a series of runs with the same application and cluster.
-#[derive(Clone, Default)]
-pub struct ApplicationOptions {
-    pub baselines: Arc<BaselineCache>,
-    pub processes: Option<Arc<ProcessCache>>,
-    /// Whether the run must have the same fingerprint as without these options. Otherwise it uses
-    /// snapshots, and ends as soon as it has the results of a cached baseline.
-    pub is_exact: bool,
-    /// Whether to skip the evaluation if the application uses a topic that the cluster lacks.
-    pub needs_all_topics: bool,
-    /// Set in a baseline run, which receives exactly these inputs.
-    pub inputs: Option<Arc<[u64]>>,
-    /// Ends the run as inconclusive, including its scripts and baseline runs.
-    pub cancellation: Cancellation,
-}
-
-pub(crate) struct BaselineRun {
-    observation: Result<Observation, String>,
-    storm: Option<RequestStorm>,
-}
-
-/// Executes a baseline run.
-type BaselineRunner = dyn Fn(&Plan, &Cluster, ApplicationOptions) -> BaselineRun;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum AppPhase {
@@ -131,25 +64,18 @@ enum AppPhase {
     Done,
 }
 
-/// The progress of the scenario's timeline.
-pub(crate) struct TimelineProgress {
-    /// The scenario's `duration` has passed, or its cluster has recovered.
-    pub is_over: bool,
-    pub has_pending_steps: bool,
-    pub last_step_at: Option<Instant>,
-}
-
-pub(crate) struct ApplicationRun {
-    site: Rc<RunSetup>,
-    plan: Plan,
-    cluster: Cluster,
+pub(super) struct Phases {
+    setup: Rc<RunSetup>,
+    producers: InputProducers,
+    /// The scenario's `duration`.
+    duration: Duration,
     options: ApplicationOptions,
     phase: AppPhase,
     /// When the current phase started.
     since: Instant,
     /// The ids that the input producers' current processes send, and how many they have sent.
     sequence: Arc<[u64]>,
-    offered: usize,
+    pub offered: usize,
     /// The ids in the open transaction of each input producer.
     in_transaction: BTreeMap<NodeId, Vec<u64>>,
     committed: Vec<u64>,
@@ -157,26 +83,25 @@ pub(crate) struct ApplicationRun {
     compared_at: Instant,
     compared_activity: usize,
     /// The partition count of each input topic when the input started.
-    initial_partitions: Vec<usize>,
-    has_stalled: bool,
-    blocker: Option<String>,
+    pub initial_partitions: Vec<usize>,
+    pub has_stalled: bool,
+    pub blocker: Option<String>,
     /// The reason why the application cannot be evaluated, if any.
-    problem: Option<String>,
+    pub problem: Option<String>,
 }
 
-impl ApplicationRun {
+impl Phases {
     pub fn new(
-        site: Rc<RunSetup>,
-        plan: &Plan,
-        cluster: &Cluster,
+        setup: Rc<RunSetup>,
+        producers: InputProducers,
         options: ApplicationOptions,
+        duration: Duration,
     ) -> Self {
-        site.process_cache.replace(if options.is_exact { None } else { options.processes.clone() });
-        let has_preload = !site.application.input.preload.is_empty();
+        let has_preload = !setup.application.input.preload.is_empty();
         Self {
-            site,
-            plan: plan.clone(),
-            cluster: cluster.clone(),
+            setup,
+            producers,
+            duration,
             options,
             phase: if has_preload { AppPhase::Preloading } else { AppPhase::Starting },
             since: Instant::ZERO,
@@ -193,8 +118,11 @@ impl ApplicationRun {
         }
     }
 
-    pub fn start(&mut self, at: Instant) {
+    /// Returns the nodes that start first.
+    pub fn start(&mut self, at: Instant, instances: &[NodeId]) -> Vec<NodeId> {
         self.since = at;
+        let preloaders = &self.producers.preloaders;
+        if preloaders.is_empty() { instances.to_vec() } else { preloaders.clone() }
     }
 
     pub fn is_done(&self) -> bool {
@@ -209,29 +137,24 @@ impl ApplicationRun {
             AppPhase::CatchingUp => "the wait for the last results",
             AppPhase::Stopping | AppPhase::Done => "shutdown",
         };
-        self.site.storm.get().is_some() || self.site.check_cancelled(phase).is_err()
+        self.setup.storm.get().is_some() || self.setup.check_cancelled(phase).is_err()
     }
 
-    pub fn on_client_event(
-        &mut self,
-        node: NodeId,
-        event: &KafkaClientEvent,
-        deployment: &Deployment,
-    ) {
+    pub fn on_client_event(&mut self, node: NodeId, event: &KafkaClientEvent) {
         if let KafkaClientEvent::DeliveryFailed { partition, .. } = event
-            && deployment.application.preloaders.contains(&node)
+            && self.producers.preloaders.contains(&node)
         {
             self.problem = Some(format!("was not started: {partition} could not be preloaded"));
         }
-        if !deployment.application.feeders.contains(&node) {
+        if !self.producers.feeders.contains(&node) {
             return;
         }
         match event {
             KafkaClientEvent::Offered { .. } => {
                 let id = self.sequence[self.offered];
                 self.offered += 1;
-                self.site.journal.borrow_mut().add_input(id);
-                if self.site.application.input.is_transactional {
+                self.setup.journal.borrow_mut().add_input(id);
+                if self.setup.application.input.is_transactional {
                     self.in_transaction.entry(node).or_default().push(id);
                 } else {
                     self.committed.push(id);
@@ -248,23 +171,18 @@ impl ApplicationRun {
     }
 
     /// Advances the phase, and returns the faults to apply to the application's nodes.
-    pub fn poll(
-        &mut self,
-        timeline: &TimelineProgress,
-        deployment: &Deployment,
-        containers: &RestartManager,
-    ) -> Vec<Fault> {
+    pub fn poll(&mut self, timeline: &TimelineProgress, deployment: &Deployment) -> Vec<Fault> {
         let world = &deployment.world;
         let now = world.now();
-        let signals = self.site.journal.borrow_mut().poll_call_faults(now);
+        let signals = self.setup.journal.borrow_mut().poll_call_faults(now);
         let call_fault_end =
-            self.site.journal.borrow().calls.injected.iter().map(|fault| fault.until).max();
+            self.setup.journal.borrow().calls.injected.iter().map(|fault| fault.until).max();
 
         // A call fault counts as a step that lasts until the fault ends.
         let timeline = &TimelineProgress {
             has_pending_steps: timeline.has_pending_steps || call_fault_end > Some(now),
             last_step_at: timeline.last_step_at.max(call_fault_end.map(|end| end.min(now))),
-            ..*timeline
+            ..timeline.clone()
         };
 
         let next = self.next_phase(timeline, deployment);
@@ -285,11 +203,13 @@ impl ApplicationRun {
         if self.phase == AppPhase::CatchingUp && !timeline.has_pending_steps {
             // Restart stopped instances now, so that neither a step nor the crash backoff uses up
             // the application's recovery time.
-            for &node in &deployment.application.instances {
+            for &node in &deployment.application_instances {
                 if world.machine(node).is_some() {
                     continue;
                 }
-                if containers.is_stopped(node) || next.is_some() && containers.is_waiting(node) {
+                if timeline.stopped.contains(&node)
+                    || next.is_some() && timeline.in_backoff.contains(&node)
+                {
                     faults.push(Fault::Restart { node });
                 }
             }
@@ -303,15 +223,15 @@ impl ApplicationRun {
         timeline: &TimelineProgress,
         deployment: &Deployment,
     ) -> Option<AppPhase> {
-        if self.problem.is_some() || self.site.journal.borrow().problem.is_some() {
+        if self.problem.is_some() || self.setup.journal.borrow().problem.is_some() {
             return Some(AppPhase::Done);
         }
 
         let world = &deployment.world;
-        let instances = &deployment.application.instances;
+        let instances = &deployment.application_instances;
         match self.phase {
             AppPhase::Preloading => {
-                if self.has_fed(&deployment.application.preloaders, deployment) {
+                if self.has_fed(&self.producers.preloaders, deployment) {
                     return Some(AppPhase::Starting);
                 }
                 if timeline.is_over {
@@ -351,15 +271,15 @@ impl ApplicationRun {
     fn enter(&mut self, phase: AppPhase, deployment: &Deployment) -> Vec<Fault> {
         let previous = std::mem::replace(&mut self.phase, phase);
         self.since = deployment.world.now();
-        let instances = deployment.application.instances.iter().copied();
+        let instances = deployment.application_instances.iter().copied();
         match phase {
             AppPhase::Working if previous == AppPhase::Starting => {
                 self.initial_partitions = self.partition_counts(deployment).into_values().collect();
-                let application = &self.site.application;
+                let application = &self.setup.application;
                 let rate = application.input.records_per_second;
-                let in_duration = (self.plan.duration.as_millis() * rate / 1_000).min(INPUTS_MAX);
+                let in_duration = (self.duration.as_millis() * rate / 1_000).min(INPUTS_MAX);
                 let count = application.input.records.unwrap_or(in_duration);
-                let count = self.site.source().whole_rounds(count);
+                let count = self.setup.source().whole_rounds(count);
                 let ids = self.options.inputs.clone().unwrap_or_else(|| self.next_ids(count));
                 self.feed(ids, Duration::from_secs(1).divided_by(rate), deployment)
             }
@@ -368,30 +288,30 @@ impl ApplicationRun {
             AppPhase::CatchingUp if self.options.inputs.is_some() => Vec::new(),
             AppPhase::CatchingUp => {
                 self.in_transaction.clear();
-                let ids = if deployment.application.feeders.is_empty() {
+                let ids = if self.producers.feeders.is_empty() {
                     self.next_ids(FINAL_REQUESTS_MAX)
                 } else {
                     let partitions = self.partition_counts(deployment);
-                    self.site.source().final_ids(self.next_id(), &partitions).into()
+                    self.setup.source().final_ids(self.next_id(), &partitions).into()
                 };
                 self.feed(ids, FINAL_REQUEST_INTERVAL, deployment)
             }
             AppPhase::Stopping => {
-                self.site.journal.borrow_mut().stopped_at = Some(self.since);
-                self.site.http_load.borrow_mut().queue.clear();
+                self.setup.journal.borrow_mut().stopped_at = Some(self.since);
+                self.setup.http_load.borrow_mut().queue.clear();
                 self.blocker = self.find_blocker(deployment);
                 instances.map(|node| Fault::Stop { node }).collect()
             }
             AppPhase::Done => instances
-                .chain(deployment.application.feeders.iter().copied())
-                .chain(deployment.application.preloaders.iter().copied())
+                .chain(self.producers.feeders.iter().copied())
+                .chain(self.producers.preloaders.iter().copied())
                 .map(|node| Fault::Kill { node })
                 .collect(),
         }
     }
 
     fn next_id(&self) -> u64 {
-        FIRST_INPUT_ID.max(self.site.journal.borrow().last_id + 1)
+        ids::FIRST.max(self.setup.journal.borrow().last_id + 1)
     }
 
     fn next_ids(&self, count: u64) -> Arc<[u64]> {
@@ -403,23 +323,24 @@ impl ApplicationRun {
     fn feed(&mut self, ids: Arc<[u64]>, interval: Duration, deployment: &Deployment) -> Vec<Fault> {
         let is_final = self.phase == AppPhase::CatchingUp;
         let first_final_id = if is_final { ids.first().copied() } else { None };
-        self.site.journal.borrow_mut().first_final_id = first_final_id;
-        if self.site.application.input.http.is_some() {
-            let mut load = self.site.http_load.borrow_mut();
+        self.setup.journal.borrow_mut().first_final_id = first_final_id;
+        if self.setup.application.input.http.is_some() {
+            let mut load = self.setup.http_load.borrow_mut();
             load.queue = ids.iter().copied().collect();
             load.interval = interval;
             load.first_final_id = first_final_id;
-            load.samples = self.site.application.input.samples.len() as u64;
+            load.samples = self.setup.application.input.samples.len() as u64;
             return Vec::new();
         }
         self.sequence = ids.clone();
         self.offered = 0;
-        self.site.inputs(ids).map(|inputs| deployment.feed(inputs, !is_final)).unwrap_or_default()
+        let Some(inputs) = self.setup.inputs(ids) else { return Vec::new() };
+        self.producers.feed(&self.setup.application, inputs, !is_final, deployment)
     }
 
     /// The number of partitions of each input topic.
     fn partition_counts<'d>(&self, deployment: &'d Deployment) -> BTreeMap<&'d str, usize> {
-        let topics = self.site.application.input.topics();
+        let topics = self.setup.application.input.topics();
         let mut counts = BTreeMap::new();
         for partition in &deployment.history.kafka.partitions {
             let topic = &*partition.name.topic;
@@ -436,8 +357,8 @@ impl ApplicationRun {
 
     /// The input topic that the application began to read last, and when; `None` if it has not yet.
     fn last_topic_read(&self) -> Option<(&str, Option<Instant>)> {
-        let journal = self.site.journal.borrow();
-        let topics = self.site.application.input.topics().into_iter().map(|topic| {
+        let journal = self.setup.journal.borrow();
+        let topics = self.setup.application.input.topics().into_iter().map(|topic| {
             let fetches = journal.consumption.first_fetches.iter();
             (topic, fetches.filter(|(name, _)| *name.topic == *topic).map(|(_, at)| *at).min())
         });
@@ -446,7 +367,7 @@ impl ApplicationRun {
 
     /// A fetch does not show its group, so it does not prove that each of several groups is ready.
     fn are_groups_ready(&self, now: Instant) -> bool {
-        let journal = self.site.journal.borrow();
+        let journal = self.setup.journal.borrow();
         let positioned = &journal.consumption.groups;
         let mut times = positioned.values().flat_map(BTreeMap::values);
         journal.client.groups.len() <= 1
@@ -459,8 +380,8 @@ impl ApplicationRun {
         timeline: &TimelineProgress,
         deployment: &Deployment,
     ) -> Option<AppPhase> {
-        let application = &self.site.application;
-        let journal = self.site.journal.borrow();
+        let application = &self.setup.application;
+        let journal = self.setup.journal.borrow();
         let now = deployment.world.now();
         let http_input =
             application.input.http.as_ref().and_then(|text| text.parse::<HttpInput>().ok());
@@ -530,12 +451,12 @@ impl ApplicationRun {
     }
 
     fn has_worked(&self, timeline: &TimelineProgress, deployment: &Deployment) -> bool {
-        let application = &self.site.application;
+        let application = &self.setup.application;
         let Some(records) = application.input.records else { return timeline.is_over };
         let has_all_records = match &application.input.topic {
-            Some(_) => self.has_fed(&deployment.application.feeders, deployment),
+            Some(_) => self.has_fed(&self.producers.feeders, deployment),
             None if application.input.http.is_some() => {
-                let load = self.site.http_load.borrow();
+                let load = self.setup.http_load.borrow();
                 let active_at = load
                     .last_sent_at
                     .max(self.since)
@@ -561,16 +482,16 @@ impl ApplicationRun {
 
     /// An application with input is done when it has made no progress for `recovers-within`.
     fn has_caught_up_or_stalled(&mut self, deployment: &Deployment) -> bool {
-        let site = self.site.clone();
-        let application = &site.application;
-        let journal = site.journal.borrow();
-        let load = site.http_load.borrow();
+        let setup = self.setup.clone();
+        let application = &setup.application;
+        let journal = setup.journal.borrow();
+        let load = setup.http_load.borrow();
         let world = &deployment.world;
         let now = world.now();
         let mut timeout = application.results.recovers_within;
 
         if !application.has_input() {
-            let instances = &deployment.application.instances;
+            let instances = &deployment.application_instances;
             let has_recovered = journal.results.last_at > Some(self.since)
                 || instances.iter().all(|node| matches!(world.exit_of(*node), Some((0, _))));
             self.has_stalled = !has_recovered && now > self.since + timeout;
@@ -583,7 +504,7 @@ impl ApplicationRun {
             timeout = timeout + METADATA_AGE_MAX;
         }
         let has_all_input = match &application.input.topic {
-            Some(_) => self.has_fed(&deployment.application.feeders, deployment),
+            Some(_) => self.has_fed(&self.producers.feeders, deployment),
             None => load.has_recovered() && load.in_flight == 0,
         };
         let mut last_ids = self.sequence.iter().rev().take(initial_partitions);
@@ -621,8 +542,9 @@ impl ApplicationRun {
 
         self.compared_at = now;
         self.compared_activity = activity;
-        let key = BaselineKey::new(&site, &self.committed);
-        self.options.baselines.get(&key).is_some_and(|expected| expected.is_met(&site))
+        let key = BaselineKey::new(&setup, &self.committed);
+        let expected = self.options.baselines.as_ref().and_then(|cache| cache.get(&key));
+        expected.is_some_and(|expected| expected.is_met(&setup))
     }
 
     /// Describes what blocks the application: an active fault, or a partition that has not
@@ -630,7 +552,7 @@ impl ApplicationRun {
     fn find_blocker(&self, deployment: &Deployment) -> Option<String> {
         let world = SimWorldQuery(&deployment.world);
         let kafka = &deployment.history.kafka;
-        if self.site.journal.borrow().client.requests.contains_key("FindCoordinator")
+        if self.setup.journal.borrow().client.requests.contains_key("FindCoordinator")
             && !kafka
                 .partitions
                 .iter()
@@ -643,7 +565,7 @@ impl ApplicationRun {
 
         for partition in &kafka.partitions {
             let name = &partition.name;
-            let is_own = self.site.uses_topic(&name.topic);
+            let is_own = self.setup.uses_topic(&name.topic);
             if !is_own && !topic_names::is_internal(&name.topic) {
                 continue;
             }
@@ -655,7 +577,7 @@ impl ApplicationRun {
             if partition.isr.len() < kafka.effective_min_isr(partition) {
                 return Some(format!("{name} had too few in-sync replicas"));
             }
-            for instance in deployment.application.instances.iter().copied() {
+            for instance in deployment.application_instances.iter().copied() {
                 let is_stalled =
                     deployment.world.machine(instance).is_some() && !world.is_healthy(instance);
                 if is_stalled || !world.has_healthy_connection(instance, leader) {
@@ -668,225 +590,4 @@ impl ApplicationRun {
         }
         None
     }
-
-    /// Returns the reason why the logs that were read back cannot be used to evaluate the
-    /// application, if any.
-    fn inconclusive_reason(&self, log: &RunLog, deployment: &Deployment) -> Option<String> {
-        let application = &self.site.application;
-        let name = &application.name;
-        if let Some(doubt) = deployment.processes.external.as_ref().and_then(|run| run.doubt()) {
-            return Some(format!("{name} was not evaluated, because {doubt}"));
-        }
-
-        let journal = self.site.journal.borrow();
-        if let Some(problem) = journal.problem.as_ref().or(self.problem.as_ref()) {
-            if journal.has_escaped {
-                return Some(format!("{name} {problem}. {}", verdict::REAL_CLOCK_HINT));
-            }
-            return Some(format!("{name} {problem}"));
-        }
-
-        if !self.is_done() || log.read_back.is_none() {
-            return Some(format!("{name} was not evaluated because of an earlier failure"));
-        }
-        if application.input.topic.is_some() && self.offered == 0 {
-            return Some("the final input records could not be produced".to_owned());
-        }
-
-        let load = self.site.http_load.borrow();
-        if application.input.http.is_some() && load.accepted.is_empty() && !self.is_faulted(log) {
-            let response = load.last_error.as_deref().unwrap_or("none");
-            return Some(format!("{name} accepted no request. Its last response: {response}"));
-        }
-
-        let partitions =
-            deployment.history.kafka.partitions.iter().map(|partition| &partition.name);
-        for partition in partitions.filter(|name| self.site.uses_topic(&name.topic)) {
-            let Some(read) = log.application_logs.get(partition) else {
-                return Some(format!("{partition} could not be read back"));
-            };
-            if read.batches.iter().any(|batch| batch.visibility == Visibility::Unstable) {
-                return Some(format!("a transaction in {partition} never completed"));
-            }
-            if Offset(read.batches.iter().map(|batch| i64::from(batch.records)).sum()) != read.end {
-                return Some(format!(
-                    "retention or compaction removed records from {partition}. If the application \
-                     sets their timestamps, note that the simulated date is 1 January 2024"
-                ));
-            }
-        }
-        None
-    }
-
-    /// Collects the results after the application's topics have been read back.
-    fn observe(&self, log: &RunLog, deployment: &Deployment) -> Result<Observation, String> {
-        match self.inconclusive_reason(log, deployment) {
-            Some(reason) => Err(reason),
-            None => Observation::read(&self.site, &log.application_logs),
-        }
-    }
-
-    pub fn finish_baseline(&self, log: &RunLog, deployment: &Deployment) -> BaselineRun {
-        let storm = self.site.storm.get().cloned();
-        BaselineRun { observation: self.observe(log, deployment), storm }
-    }
-
-    fn is_faulted(&self, log: &RunLog) -> bool {
-        !log.steps.is_empty() || !self.site.journal.borrow().calls.injected.is_empty()
-    }
-
-    fn missing_topics(&self) -> Vec<String> {
-        let client = &self.site.journal.borrow().client;
-        let missing = client.topics.difference(&client.created_topics).filter(|name| {
-            !name.is_empty()
-                && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
-                && !topic_names::is_internal(name)
-                && self.cluster.topics.iter().all(|topic| topic.name != **name)
-        });
-        missing.cloned().collect()
-    }
-
-    fn baseline_plan(&self, input: &BaselineInput) -> Plan {
-        let original = &self.site.application;
-        let records = input.ids.len() as u64;
-        let rate = original.input.records_per_second.min(BASELINE_RATE_MAX);
-        let rate = if input.is_varied { (rate * 2).div_ceil(3) } else { rate };
-
-        // Without a group, each instance may be responsible for its own partitions.
-        let has_group = !self.site.journal.borrow().client.groups.is_empty();
-        let mut application = original.clone();
-        if has_group {
-            application.process.instances = 1;
-        }
-        application.process.first_effect_takes = None;
-        application.process.call_faults.clear();
-        application.input.records = Some(records);
-        application.input.records_per_second = rate;
-        application.input.is_transactional = false;
-
-        Plan {
-            seed: if input.is_varied { self.plan.seed.wrapping_add(1) } else { self.plan.seed },
-            duration: Duration::from_secs(records / rate) + BASELINE_SPARE_TIME,
-            application: Some(application),
-            steps: Vec::new(),
-            guests: Vec::new(),
-            expectations: Default::default(),
-            ..self.plan.clone()
-        }
-    }
-
-    fn expected_for(
-        &self,
-        observation: &Observation,
-        run_baseline: &BaselineRunner,
-    ) -> Result<Arc<Expected>, String> {
-        let site = &self.site;
-        let key = BaselineKey::new(site, &observation.input_ids());
-        if key.inputs.is_empty() {
-            return Err("no input record could be produced".to_owned());
-        }
-        if let Some(expected) = self.options.baselines.get(&key) {
-            return Ok(expected);
-        }
-
-        let run = |input: BaselineInput| {
-            let plan = self.baseline_plan(&input);
-            let options = ApplicationOptions {
-                processes: self.options.processes.clone(),
-                inputs: Some(input.ids.into()),
-                cancellation: self.options.cancellation.clone(),
-                ..ApplicationOptions::default()
-            };
-            let BaselineRun { observation, storm } = run_baseline(&plan, &self.cluster, options);
-            site.check_cancelled("a fault-free baseline run")?;
-            if let Some(mut storm) = storm {
-                storm.is_in_baseline = true;
-                site.storm.get_or_init(|| storm);
-            }
-            observation.map_err(|why| format!("in a fault-free baseline run, {why}"))
-        };
-        let partitions = if site.application.input.topic.is_some() {
-            greatest_common_divisor(&self.initial_partitions)
-        } else {
-            HTTP_INPUT_PARTITIONS
-        };
-
-        let expected = Arc::new(Expected::learn(site, &key.inputs, partitions, &run)?);
-        site.check_cancelled("the evaluation of the baseline")?;
-        self.options.baselines.insert(key, expected.clone());
-        Ok(expected)
-    }
-
-    /// Adds the application's violations after its topics have been read back.
-    pub fn finish(
-        self,
-        end: Instant,
-        deployment: &Deployment,
-        log: &mut RunLog,
-        inconclusive: &mut Vec<InconclusiveReason>,
-        run_baseline: &BaselineRunner,
-    ) -> Box<ApplicationReport> {
-        let missing_topics = self.missing_topics();
-        let mut expected = None;
-        let observation = self.observe(log, deployment).and_then(|observation| {
-            if self.options.needs_all_topics && !missing_topics.is_empty() {
-                return Err("the cluster lacks some topics".to_owned());
-            }
-            if self.site.application.has_input() {
-                expected = Some(self.expected_for(&observation, run_baseline)?);
-            }
-            Ok(observation)
-        });
-
-        let ending = RunEnd {
-            observation: observation.as_ref(),
-            expected: expected.as_deref(),
-            is_faulted: self.is_faulted(log),
-            has_stalled: self.has_stalled,
-            blocker: self.blocker,
-        };
-        let mut output_verdict = verdict::evaluate(&self.site, &ending);
-        if let Some(why) = self.site.interruption.get() {
-            // A cancelled script may have caused any finding, so only the description is kept.
-            *inconclusive = vec![InconclusiveKind::Cancelled.with(why.clone())];
-            let ending = RunEnd { observation: Err(why), ..ending };
-            return Box::new(verdict::evaluate(&self.site, &ending).report);
-        }
-        for fault in &self.site.journal.borrow().calls.pending {
-            output_verdict.inconclusive.push(format!("the call was never made: {fault}"));
-        }
-
-        // A stall or a crash loop is explained by the last lines instead.
-        if let Some((invariant, _)) = output_verdict.violations.first()
-            && invariant.id != invariants::application::RECOVERS.id
-        {
-            let call_at = self.site.journal.borrow().calls.injected.first().map(|fault| fault.at);
-            let call_at = call_at.map(|at| report::time::duration(at.as_micros()));
-            output_verdict.report.excerpt_from = call_at.or(log.steps.first().map(|step| step.at));
-        }
-
-        for (invariant, message) in output_verdict.violations {
-            let message = Message::Verbatim(message);
-            log.add_violation(
-                InvariantFailure::new(invariant, FailureReason::default(), message),
-                end,
-                false,
-            );
-        }
-
-        let messages = output_verdict.inconclusive.into_iter();
-        inconclusive
-            .splice(0..0, messages.map(|message| InconclusiveKind::Application.with(message)));
-        let gaps = output_verdict.contract_gaps.into_iter();
-        inconclusive.extend(gaps.map(|message| InconclusiveKind::Contract.with(message)));
-        output_verdict.report.client.missing_topics = missing_topics;
-        Box::new(output_verdict.report)
-    }
-}
-
-fn greatest_common_divisor(numbers: &[usize]) -> usize {
-    let mut candidates = 1..=numbers.first().copied().unwrap_or(1);
-    candidates
-        .rfind(|divisor| numbers.iter().all(|number| number.is_multiple_of(*divisor)))
-        .unwrap_or(1)
 }

@@ -1,0 +1,129 @@
+//! Runs a test's guest programs as [`UserCode`], and reports the faults that they could not notice.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use cluster::{Broker, Cluster};
+use machine::{Instant, SortedSet};
+use report::run::InconclusiveKind;
+use scenario::plan::{Plan, PlannedStep};
+use world::guests::{GuestExecutor, GuestPrograms, GuestRun, GuestSetup};
+use world::{DiskFault, Fault, NodeId};
+
+use crate::deploy::Deployment;
+use crate::deploy::user_code::{FinishedRun, UserCode, UserCodeResults, UserCodeRun};
+
+pub struct Guests(pub Arc<dyn GuestPrograms>);
+
+impl UserCode for Guests {
+    fn deploy(
+        &self,
+        plan: &Plan,
+        cluster: &Cluster,
+        deployment: &mut Deployment,
+        has_log: bool,
+    ) -> Option<Rc<dyn UserCodeRun>> {
+        let brokers = Vec::from_iter(cluster.brokers.iter().map(Broker::client_address));
+        let groups = plan.clients.iter().filter_map(|client| client.work.group());
+        let executor = self.0.begin(GuestSetup {
+            seed: plan.seed,
+            nodes: deployment.add_guests(plan, &self.0),
+            bootstrap_servers: brokers.join(","),
+            zookeeper_connect: cluster.connect_string.clone(),
+            kafka_version: deployment.release.to_string(),
+            workload_groups: groups.map(str::to_owned).collect(),
+            has_log,
+        });
+        Some(Rc::new(RunningGuests {
+            nodes: deployment.guests.clone(),
+            executor: Cell::new(Some(executor)),
+            faults: RefCell::default(),
+        }))
+    }
+
+    fn has_guests(&self) -> bool {
+        true
+    }
+}
+
+struct RunningGuests {
+    nodes: Vec<NodeId>,
+    /// `None` while the executor is in control, and after the run.
+    executor: Cell<Option<Box<dyn GuestExecutor>>>,
+    /// After the run, only the faults that the guests could not notice.
+    faults: RefCell<GuestFaults>,
+}
+
+/// The faults that guests would not notice if they used the standard library's clock or files.
+#[derive(Default)]
+struct GuestFaults {
+    skewed_clocks: SortedSet<NodeId>,
+    has_disk_fault: bool,
+}
+
+impl UserCodeRun for RunningGuests {
+    fn start(&self, _: Instant) -> Vec<NodeId> {
+        self.nodes.clone()
+    }
+
+    fn advance(&self, run: &mut dyn GuestRun) {
+        let mut executor = self.executor.take().expect("the run has not ended");
+        executor.run(run);
+        self.executor.set(Some(executor));
+    }
+
+    fn on_step(&self, step: &PlannedStep, faults: &[Fault], deployment: &Deployment) {
+        use DiskFault::{Stall, SyncLatency, TornTail};
+        let mut seen = self.faults.borrow_mut();
+        for fault in faults {
+            match fault {
+                Fault::Clock { node, .. } if self.nodes.contains(node) => {
+                    seen.skewed_clocks.insert(*node);
+                }
+                // Random faults include these by default, whether or not the guests have files.
+                Fault::Disk { fault: Stall | SyncLatency { .. } | TornTail(_), .. }
+                    if step.is_best_effort => {}
+                Fault::Disk { node, .. } => seen.has_disk_fault |= self.nodes.contains(node),
+                Fault::PowerLoss { host } if !step.is_best_effort => {
+                    seen.has_disk_fault |=
+                        self.nodes.iter().any(|&guest| deployment.world.host_of(guest) == *host);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Runs the final checks if the run is complete, and ends the guests' tasks.
+    fn stop(&self, run: &mut dyn GuestRun, is_complete: bool) {
+        let executor = self.executor.take();
+        // A panic during `advance` has already dropped the executor.
+        let Some(mut executor) = executor.filter(|_| is_complete) else {
+            self.faults.take();
+            return;
+        };
+        executor.finish(run);
+        let mut faults = self.faults.borrow_mut();
+        faults.has_disk_fault = faults.has_disk_fault && !executor.has_used_disk();
+        faults.skewed_clocks.retain(|&node| !executor.has_read_wall_clock(node));
+    }
+
+    fn evaluate(&self, end: &FinishedRun<'_>) -> UserCodeResults {
+        let faults = self.faults.borrow();
+        let world = &end.deployment.world;
+        let mut inconclusive = Vec::new();
+        if faults.has_disk_fault {
+            let message = "a disk fault or a power loss only affects the files of `guest::fs`, \
+                 which no guest used; to test a crash without files, use `kill`";
+            inconclusive.push(InconclusiveKind::NotSimulated.with(message.to_owned()));
+        }
+        for &node in faults.skewed_clocks.iter().filter(|&&node| world.incarnation(node) > 0) {
+            let message = format!(
+                "a clock fault only affects `guest::wall_clock`, which `{}` never called",
+                world.name_of(node)
+            );
+            inconclusive.push(InconclusiveKind::NotSimulated.with(message));
+        }
+        UserCodeResults { inconclusive, ..UserCodeResults::default() }
+    }
+}
