@@ -5,6 +5,8 @@
 pub mod compare;
 pub mod diagnosis_rows;
 #[cfg(feature = "analyses")]
+pub mod document;
+#[cfg(feature = "analyses")]
 pub mod explain;
 pub mod headline;
 pub mod html;

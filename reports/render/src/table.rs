@@ -3,6 +3,7 @@
 
 use comfy_table::{ColumnConstraint, ContentArrangement, LineStyle, Table, TableStyle, Width};
 use report::style::{Style, wrap_words};
+use textwrap::core::display_width;
 
 /// The total padding of a cell: one space on each side.
 const PADDING: usize = 2;
@@ -36,7 +37,7 @@ pub fn table_with_fixed_ends(
 }
 
 fn length(text: &str) -> usize {
-    text.lines().map(|line| line.chars().count()).max().unwrap_or(0)
+    text.lines().map(display_width).max().unwrap_or(0)
 }
 
 fn wrapped_length(text: &str, room: usize) -> usize {

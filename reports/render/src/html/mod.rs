@@ -108,20 +108,19 @@ pub fn served_page(title: &str, data: &serde_json::Value) -> String {
     fill(PAGE, "'self'; worker-src 'self' blob:", &format!("{title} · rehearsal"), body, data)
 }
 
-/// A page that summarises many runs, in the same design as their reports. `body` is HTML, and can
-/// use the classes of `reports/page/src/overview.css`.
-pub fn overview_page(title: &str, body: &str) -> String {
+/// The style sheet of the report, which the pages that summarise many runs share.
+#[cfg(feature = "analyses")]
+pub(crate) fn style_sheet() -> &'static str {
     let (_, rest) = PAGE.split_once("<style>").expect("the page has a style sheet");
     let (style, _) = rest.split_once("</style>").expect("the element has an end");
-    format!(
-        "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n\
-         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
-         <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; \
-         style-src 'unsafe-inline'; img-src data:; script-src 'unsafe-inline'\">\n\
-         <title>{}</title>\n<style>{style}</style>\n\
-         <main class=\"overview\">\n{body}\n</main>\n</html>\n",
-        escape(title)
-    )
+    style
+}
+
+/// A page that summarises many runs. `body` is HTML.
+#[cfg(feature = "analyses")]
+pub fn overview_page(title: &str, body: &str) -> String {
+    let blocks = vec![crate::document::Block::Html(body.to_owned())];
+    crate::document::Document { blocks, label_width: 0 }.to_page(title)
 }
 
 /// The first two lines of an overview page: the verdict with its subject, and the headline.
@@ -156,7 +155,7 @@ fn fill(template: &str, connect: &str, title: &str, body: &str, data: &impl Seri
     page
 }
 
-fn word(verdict: Verdict) -> &'static str {
+pub(crate) fn word(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Pass => "Passed",
         Verdict::Inconclusive => "Inconclusive",

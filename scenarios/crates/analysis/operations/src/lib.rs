@@ -14,7 +14,6 @@
 #![allow(missing_docs, reason = "only the CLI uses this crate")]
 
 mod capacity;
-mod document;
 mod error;
 mod failure;
 mod findings;

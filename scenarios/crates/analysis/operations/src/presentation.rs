@@ -1,15 +1,13 @@
 //! Presents a plan: in the terminal, and as a document that adds the runbook and links to the runs.
 
-use render::table::table;
+use render::document::{Block, Document, Table, Text};
 use report::known::KnownIssueInfo;
-use report::run::Verdict;
 use report::style::{Paint, Style, first_names, format_length, pluralize};
 use what_if::matrix::{StopImpact, alternatives};
 
-use crate::document::{self, Block, Text};
 use crate::outcome::TrialOutcome;
 use crate::plan_report::{Cell, GateEvidence, OperationReport, ToolResult};
-use crate::runbook::{COPY_FILE, Instruction, REASSIGNMENT_FILE, RunbookStep, SETUP_FILE};
+use crate::runbook::{COPY_FILE, Instruction, REASSIGNMENT_FILE, SETUP_FILE};
 
 /// The terminal lists this many items of a section, and counts the rest.
 const LISTED_MAX: usize = 12;
@@ -31,18 +29,38 @@ const LEGEND: [(&str, &str); 10] = [
     ("rollback", "whether the rollback in the Kafka documentation works after this step"),
 ];
 
-/// One line in a cell of the results table.
-struct CellLine<'a> {
-    label: &'static str,
-    value: String,
-    is_problem: bool,
-    /// The run that produced the value.
-    run: &'a TrialOutcome,
+/// Where a plan is shown.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum View {
+    /// Without the runbook, and with long lists cut short.
+    Terminal,
+    /// Beside the reports of the runs, which it links to.
+    Saved,
+    /// A page by itself, which includes the runbook's files.
+    Standalone,
+}
+
+impl View {
+    fn linked(self, words: impl AsRef<str>, run: &TrialOutcome) -> Text {
+        let text = Text::prose(words);
+        if self == Self::Saved { text.linked(format!("{}.html", run.name)) } else { text }
+    }
+
+    fn section(self, document: &mut Document, title: &str, mut items: Vec<Text>) {
+        if self == Self::Terminal && items.len() > LISTED_MAX {
+            let more = items.drain(LISTED_MAX..).count();
+            items.push(format!("and {more} more; `--html` and `--save` list them all").into());
+        }
+        document.section(title, items);
+    }
 }
 
 impl Cell {
     /// The outage, the result and, if one was tried, the rollback.
-    fn lines(&self) -> Vec<CellLine<'_>> {
+    fn lines(&self, view: View) -> Vec<Text> {
+        let line = |value: &str, is_problem, run| {
+            view.linked(value, run).painted(if is_problem { Paint::Failure } else { Paint::Plain })
+        };
         let forward = &self.forward;
         let result = if forward.is_broken() {
             "VIOLATION"
@@ -53,28 +71,11 @@ impl Cell {
         };
 
         let mut lines = vec![
-            CellLine {
-                label: "outage",
-                value: forward.for_clients(),
-                is_problem: forward.loses_records(),
-                run: forward,
-            },
-            CellLine {
-                label: "result",
-                value: result.to_owned(),
-                is_problem: !forward.ends_well(),
-                run: forward,
-            },
+            line(&forward.for_clients(), forward.loses_records(), forward),
+            line(result, !forward.ends_well(), forward),
         ];
-
-        if let Some(rollback) = &self.rollback {
-            let result = if rollback.ends_well() { "ok" } else { "FAILS" };
-            lines.push(CellLine {
-                label: "rollback",
-                value: result.to_owned(),
-                is_problem: !rollback.ends_well(),
-                run: rollback,
-            });
+        if let Some(run) = &self.rollback {
+            lines.push(line(if run.ends_well() { "ok" } else { "FAILS" }, !run.ends_well(), run));
         }
         lines
     }
@@ -96,7 +97,7 @@ impl ToolResult {
     }
 
     /// With `has_impacts`, stopping a node causes an outage with any tool.
-    fn describe(&self, has_impacts: bool) -> Text {
+    fn describe(&self, has_impacts: bool, view: View) -> Text {
         let safe = match (self.outcome.is_safe(), has_impacts) {
             (false, _) => "NOT SAFE",
             (true, true) => "NOT SAFE, but only because of the outages above",
@@ -106,41 +107,36 @@ impl ToolResult {
             self.conditions(has_impacts).map(|text| format!(" ({text})")).unwrap_or_default();
         let words =
             format!("`{}`: {safe}: {}{conditions}", self.tool.name(), self.outcome.summary());
-        linked(words, &self.outcome)
+        view.linked(words, &self.outcome)
     }
 }
 
 impl GateEvidence {
-    fn justification(&self) -> String {
-        match &self.without {
-            Some(run) if run.is_fault_free => {
-                format!("Result of skipping this gate, even without a failure: {}.", run.summary())
-            }
-            Some(run) => {
-                format!("Result of skipping this gate when {}: {}.", run.failure, run.summary())
-            }
-            None => {
-                "This gate is a precaution: skipping it made no simulated run worse.".to_owned()
-            }
-        }
+    fn describe(&self, view: View) -> Text {
+        let gate = format!("Gate: {}.", self.rule);
+        let Some(run) = &self.without else {
+            let reason = "This gate is a precaution: skipping it made no simulated run worse.";
+            return Text::prose(format!("{gate} {reason}"));
+        };
+        let when = if run.is_fault_free {
+            ", even without a failure".to_owned()
+        } else {
+            format!(" when {}", run.failure)
+        };
+        view.linked(format!("{gate} Result of skipping this gate{when}: {}.", run.summary()), run)
     }
 }
 
-fn linked(words: String, run: &TrialOutcome) -> Text {
-    Text { words, run: Some(run.name.clone()), is_problem: false }
-}
-
-fn describe_problem(step: &str, run: &TrialOutcome) -> Text {
-    let words = if run.is_fault_free {
+fn describe_problem(step: &str, run: &TrialOutcome) -> String {
+    if run.is_fault_free {
         format!("{step}, even without a failure: {}", run.summary())
     } else {
         format!("{step}, if {}: {}", run.failure, run.summary())
-    };
-    linked(words, run)
+    }
 }
 
 fn plain(items: impl IntoIterator<Item = impl ToString>) -> Vec<Text> {
-    items.into_iter().map(|item| item.to_string().into()).collect()
+    items.into_iter().map(|item| Text::prose(item.to_string())).collect()
 }
 
 fn describe_impact(found: &StopImpact) -> String {
@@ -154,38 +150,10 @@ fn describe_issue(issue: &KnownIssueInfo) -> String {
     format!("{name} ({source}; {evidence}): {what_happens} {workaround}")
 }
 
-fn wrapped_line(style: &Style, first: &str, text: &str) -> String {
-    format!("{}\n", style.wrap_after(first, text).trim_end())
-}
-
-fn sections_as_text(sections: Vec<(&str, Vec<Text>)>, style: &Style) -> String {
-    let mut text = String::new();
-    for (title, items) in sections {
-        text += &format!("\n{}\n", style.paint(Paint::Bold, title));
-        for item in items.iter().take(LISTED_MAX) {
-            text += &wrapped_line(style, "  - ", &item.words);
-        }
-        if items.len() > LISTED_MAX {
-            let more = items.len() - LISTED_MAX;
-            text += &format!("  - and {more} more; `--html` and `--save` list them all\n");
-        }
-    }
-    text
-}
-
-fn sections_as_blocks(sections: Vec<(&str, Vec<Text>)>) -> Vec<Block> {
-    let mut blocks = Vec::new();
-    for (title, items) in sections {
-        blocks.push(Block::Heading(2, title.to_owned()));
-        blocks.push(Block::List(items));
-    }
-    blocks
-}
-
 fn instruction_block(instruction: &Instruction) -> Block {
     match instruction {
-        Instruction::Text(words) => Block::Paragraph(words.clone().into()),
-        Instruction::Gate(rule) => Block::Paragraph(format!("Gate: {rule}.").into()),
+        Instruction::Text(words) => Block::Paragraph(Text::prose(words)),
+        Instruction::Gate(rule) => Block::Paragraph(Text::prose(format!("Gate: {rule}."))),
         Instruction::Shell(commands) => Block::Code("sh", commands.clone()),
         Instruction::Diff(lines) => Block::Code("diff", lines.clone()),
     }
@@ -244,13 +212,13 @@ impl OperationReport {
     }
 
     /// The labelled lines below the headline.
-    fn overview(&self) -> Vec<(&'static str, Text)> {
+    fn overview(&self, view: View) -> Vec<(&'static str, Text)> {
         let result = &self.tools[0];
         let tool = format!("{} ({})", result.tool.name(), result.tool.description());
         let mut lines = vec![
-            ("cluster", self.cluster.clone().into()),
-            ("tool", tool.into()),
-            ("fault-free run", linked(result.outcome.summary(), &result.outcome)),
+            ("cluster", Text::from(&self.cluster)),
+            ("tool", Text::prose(tool)),
+            ("fault-free run", view.linked(result.outcome.summary(), &result.outcome)),
         ];
 
         let given = self.catch_up_ms.map(|ms| format!("{} per broker", format_length(ms * 1_000)));
@@ -260,7 +228,7 @@ impl OperationReport {
             lines.push(("catch-up time", catch_up.join("; ").into()));
         }
         if let Some(stale) = &result.with_stale_dns {
-            lines.push(("with stale DNS", linked(stale.summary(), stale)));
+            lines.push(("with stale DNS", view.linked(stale.summary(), stale)));
         }
 
         if let ms @ 1.. = self.states.longest_outage_ms {
@@ -271,8 +239,9 @@ impl OperationReport {
 
         match self.states.survives_afterwards.as_deref() {
             None => {}
-            Some([]) => lines
-                .push(("afterwards", "any type of failure can cause an outage".to_owned().into())),
+            Some([]) => {
+                lines.push(("afterwards", "any type of failure can cause an outage".into()))
+            }
             Some(failures) => {
                 let text = format!(
                     "survives the loss of {}",
@@ -284,7 +253,7 @@ impl OperationReport {
 
         if let Some(run) = &self.rollback {
             let result = if run.ends_well() { "works" } else { "FAILS" };
-            lines.push(("rollback", linked(format!("{result} if {}", run.failure), run)));
+            lines.push(("rollback", view.linked(format!("{result} if {}", run.failure), run)));
         }
         if let count @ 1.. = self.problems().len() {
             let runs = pluralize(count as u64, "run", "runs");
@@ -315,13 +284,8 @@ impl OperationReport {
         problems
     }
 
-    /// The names of the failure columns.
-    fn columns(&self) -> impl Iterator<Item = &str> {
-        self.rows.iter().take(1).flat_map(|row| &row.cells).map(|cell| cell.column)
-    }
-
-    /// The non-empty sections that explain the verdict, each with its title and items.
-    fn findings(&self) -> Vec<(&'static str, Vec<Text>)> {
+    /// Adds the sections that explain the verdict.
+    fn add_findings(&self, document: &mut Document, view: View) {
         let findings = &self.findings;
         let lost = self.states.lost_tolerance.iter().map(|lost| &lost.description);
         let capacity = self.capacity.items().map(|(text, is_exceeded)| {
@@ -329,12 +293,12 @@ impl OperationReport {
         });
         let has_impacts = !self.states.impacts.is_empty();
         let mut others =
-            Vec::from_iter(self.tools[1..].iter().map(|tool| tool.describe(has_impacts)));
+            Vec::from_iter(self.tools[1..].iter().map(|tool| tool.describe(has_impacts, view)));
         if self.runbook.tool.model() != self.tools[0].tool.model() {
-            others.push(format!("the runbook uses `{}`", self.runbook.tool.name()).into());
+            others.push(Text::prose(format!("the runbook uses `{}`", self.runbook.tool.name())));
         }
 
-        let mut sections = vec![
+        for (title, items) in [
             ("Blockers (fix these first)", plain(&findings.blockers)),
             ("Data that the change deletes", plain(&findings.data_loss)),
             ("While a node is down", plain(self.states.impacts.iter().map(describe_impact))),
@@ -343,176 +307,117 @@ impl OperationReport {
             ("Not verified", plain(&findings.inconclusive)),
             ("Remarks", plain(&findings.remarks)),
             ("Other tools", others),
-        ];
-        sections.retain(|(_, items)| !items.is_empty());
-        sections
+        ] {
+            view.section(document, title, items);
+        }
     }
 
-    /// The non-empty sections that follow the table of failures.
-    fn details(&self) -> Vec<(&'static str, Vec<Text>)> {
+    /// Adds the sections that follow the table of failures.
+    fn add_details(&self, document: &mut Document, view: View) {
         let problems = self.problems();
         let runs = problems.iter().map(|(_, run)| *run).chain([self.fault_free()]);
         let mut known: Vec<String> = runs.flat_map(|run| &run.known).map(describe_issue).collect();
         known.sort();
         known.dedup();
 
-        let mut sections = vec![
-            ("Problems", problems.iter().map(|(step, run)| describe_problem(step, run)).collect()),
-            ("Known issues", plain(known)),
-            ("Notes", plain(&self.findings.notes)),
-        ];
-        sections.retain(|(_, items)| !items.is_empty());
-        sections
+        let problems =
+            problems.iter().map(|(step, run)| view.linked(describe_problem(step, run), run));
+        view.section(document, "Problems", problems.collect());
+        view.section(document, "Known issues", plain(known));
+        view.section(document, "Notes", plain(&self.findings.notes));
     }
 
-    fn verdict_label(&self) -> (Paint, &'static str) {
-        match self.verdict() {
-            Verdict::Pass => (Paint::Success, "PASS"),
-            Verdict::Fail => (Paint::Failure, "FAIL"),
-            Verdict::Inconclusive => (Paint::Warning, "INCONCLUSIVE"),
+    fn add_runbook(&self, document: &mut Document) {
+        let runbook = &self.runbook;
+        document.heading("Preparation");
+        document.blocks.extend(runbook.preparation.iter().map(instruction_block));
+        for (title, steps) in [("Steps", &runbook.steps), ("Rollback", &runbook.rollback_steps)] {
+            if !steps.is_empty() {
+                document.heading(title);
+            }
+            for (number, step) in (1..).zip(steps) {
+                document.push(Block::Step(number, Text::prose(&step.title)));
+                if step.is_irreversible {
+                    let warning = Text::from("You cannot roll back once this step has started.");
+                    document.paragraph(warning.painted(Paint::Failure));
+                }
+                document.blocks.extend(step.instructions.iter().map(instruction_block));
+            }
         }
     }
 
-    pub fn to_text(&self, style: &Style) -> String {
-        let (paint, label) = self.verdict_label();
-        let mut text = style.wrap_labelled("", paint, label, 0, &self.headline());
-        for (label, value) in self.overview() {
-            text += &wrapped_line(style, &format!("  {label:14}  "), &value.words);
-        }
-        text += &sections_as_text(self.findings(), style);
-
-        if !self.rows.is_empty() {
-            text +=
-                &format!("\n{}\n", style.paint(Paint::Bold, "If something fails during a step"));
-        }
-        let mut rows: Vec<Vec<String>> = Vec::new();
+    /// Adds the results of the injected failures.
+    fn add_failures(&self, document: &mut Document, view: View) {
+        let Some(first) = self.rows.first() else { return };
+        document.heading("If something fails during a step");
+        let mut rows = Vec::new();
         for (number, row) in (1..).zip(&self.rows) {
-            text += &format!("  {number}  {}\n", row.step);
-            // Each line of the cells becomes a table row, and only the first shows the step.
-            for (index, CellLine { label, .. }) in row.cells[0].lines().into_iter().enumerate() {
-                let step = if index == 0 { number.to_string() } else { String::new() };
-                let values = row.cells.iter().map(|cell| cell.lines().swap_remove(index).value);
-                rows.push([step, label.to_owned()].into_iter().chain(values).collect());
+            let mut step = format!("{number}. {}", row.step);
+            // A terminal has no room for the titles inside the table.
+            if view == View::Terminal {
+                document.push(Block::Detail(step.into()));
+                step = number.to_string();
             }
+            let cells = Vec::from_iter(row.cells.iter().map(|cell| cell.lines(view)));
+            let metrics = plain(&["outage", "result", "rollback"][..cells[0].len()]);
+            rows.push([vec![plain([step]), metrics], cells].concat());
         }
 
-        if !rows.is_empty() {
-            let headings = ["step", "metric"].into_iter().chain(self.columns());
-            text += &format!("\n{}\n", table(headings, rows, style));
-            text += &wrapped_line(style, "  ", LEGEND_INTRODUCTION);
-            for (label, meaning) in LEGEND {
-                text += &wrapped_line(style, &format!("  {label:10}  "), meaning);
-            }
-        }
-
-        text += &sections_as_text(self.details(), style);
-        text
-    }
-
-    /// Renders the plan and its runbook. It links to the runs' reports in the same directory.
-    pub fn to_markdown(&self) -> String {
-        document::to_markdown(&self.to_document())
-    }
-
-    /// Renders the plan and its runbook as a web page. With `is_saved`, the page links to the runs'
-    /// reports in the same directory. Otherwise it includes the runbook's files.
-    pub fn to_html(&self, is_saved: bool) -> String {
-        let mut blocks = self.to_document();
-        let files = [
-            (SETUP_FILE, self.runbook.setup_script.as_ref()),
-            (COPY_FILE, self.runbook.copy.as_ref()),
-            (REASSIGNMENT_FILE, self.runbook.reassignment.as_ref()),
-        ];
-        for (name, text) in files {
-            if !is_saved && let Some(text) = text {
-                blocks.extend([Block::Heading(2, name.to_owned()), Block::Code("", text.clone())]);
-            }
-        }
-        document::to_html(&self.title(), &blocks, is_saved)
+        let failures = first.cells.iter().map(|cell| cell.column);
+        let columns = plain(["step", "metric"].into_iter().chain(failures));
+        document.push(Block::Table(Table { columns, rows, is_ruled: true }));
+        document.push(Block::Gap);
+        document.push(Block::Detail(LEGEND_INTRODUCTION.into()));
+        document.facts(LEGEND.map(|(label, meaning)| (label, meaning.into())));
     }
 
     fn title(&self) -> String {
         format!("Plan for {}", self.operation)
     }
 
-    fn to_document(&self) -> Vec<Block> {
-        let mut blocks = vec![
-            Block::Header {
-                title: self.title(),
-                verdict: self.verdict(),
-                label: self.verdict_label().1,
-                headline: self.headline(),
-            },
-            Block::Facts(self.overview()),
-        ];
-        blocks.extend(sections_as_blocks(self.findings()));
+    fn document(&self, view: View) -> Document {
+        let mut document = Document::default();
+        let (subject, headline) = (Text::prose(self.title()), Text::prose(self.headline()));
+        document.push(Block::Verdict { verdict: self.verdict(), subject, headline });
+        document.facts(self.overview(view));
+        self.add_findings(&mut document, view);
+        if view != View::Terminal {
+            self.add_runbook(&mut document);
+        }
+        self.add_failures(&mut document, view);
+        if view != View::Terminal {
+            let gates = self.gates.iter().map(|gate| gate.describe(view));
+            document.section("Why the gates are needed", gates);
+        }
+        self.add_details(&mut document, view);
 
-        let runbook = &self.runbook;
-        blocks.push(Block::Heading(2, "Preparation".to_owned()));
-        blocks.extend(runbook.preparation.iter().map(instruction_block));
-        for (title, steps) in [("Steps", &runbook.steps), ("Rollback", &runbook.rollback_steps)] {
-            if !steps.is_empty() {
-                blocks.push(Block::Heading(2, title.to_owned()));
+        for (name, text) in [
+            (SETUP_FILE, &self.runbook.setup_script),
+            (COPY_FILE, &self.runbook.copy),
+            (REASSIGNMENT_FILE, &self.runbook.reassignment),
+        ] {
+            if view == View::Standalone
+                && let Some(text) = text
+            {
+                document.heading(name);
+                document.push(Block::Code("", text.clone()));
             }
-            blocks.extend((1..).zip(steps).flat_map(|(number, step)| self.step(number, step)));
         }
-
-        blocks.extend(self.failure_table());
-        blocks.extend(self.gate_evidence());
-        blocks.extend(sections_as_blocks(self.details()));
-        blocks
+        document
     }
 
-    fn step(&self, number: u32, step: &RunbookStep) -> Vec<Block> {
-        let mut blocks = vec![Block::Heading(3, format!("{number}. {}", step.title))];
-        if step.is_irreversible {
-            blocks.push(Block::Warning("You cannot roll back once this step has started.".into()));
-        }
-        blocks.extend(step.instructions.iter().map(instruction_block));
-        blocks
+    pub fn to_text(&self, style: &Style) -> String {
+        self.document(View::Terminal).to_text(style)
     }
 
-    /// The results of the injected failures.
-    fn failure_table(&self) -> Vec<Block> {
-        if self.rows.is_empty() {
-            return Vec::new();
-        }
-
-        let mut rows = Vec::new();
-        for (number, row) in (1..).zip(&self.rows) {
-            let mut cells = vec![plain([format!("{number}. {}", row.step)])];
-            for cell in &row.cells {
-                let mut lines = Vec::new();
-                for CellLine { label, value, is_problem, run } in cell.lines() {
-                    lines.push(Text { is_problem, ..linked(format!("{label}: {value}"), run) });
-                }
-                cells.push(lines);
-            }
-            rows.push(cells);
-        }
-
-        let legend = LEGEND.map(|(label, text)| format!("`{label}`: {text}"));
-        vec![
-            Block::Heading(2, "If something fails during a step".to_owned()),
-            Block::Paragraph(LEGEND_INTRODUCTION.to_owned().into()),
-            Block::Table(
-                ["step"].into_iter().chain(self.columns()).map(Into::into).collect(),
-                rows,
-            ),
-            Block::List(plain(legend)),
-        ]
+    /// Renders the plan and its runbook. It links to the runs' reports in the same directory.
+    pub fn to_markdown(&self) -> String {
+        self.document(View::Saved).to_markdown()
     }
 
-    /// The results of the skipped gates.
-    fn gate_evidence(&self) -> Vec<Block> {
-        if self.gates.is_empty() {
-            return Vec::new();
-        }
-        let gates = self.gates.iter().map(|gate| Text {
-            words: format!("Gate: {}. {}", gate.rule, gate.justification()),
-            run: gate.without.as_ref().map(|run| run.name.clone()),
-            is_problem: false,
-        });
-        vec![Block::Heading(2, "Why the gates are needed".to_owned()), Block::List(gates.collect())]
+    /// Renders the plan and its runbook as a web page. With `is_saved`, the page links to the runs'
+    /// reports in the same directory. Otherwise it includes the runbook's files.
+    pub fn to_html(&self, is_saved: bool) -> String {
+        self.document(if is_saved { View::Saved } else { View::Standalone }).to_page(&self.title())
     }
 }

@@ -239,7 +239,7 @@ fn a_rollback_first_repairs_the_broker_that_does_not_start() {
     let options = PlanOptions { injects_failures: true, ..options() };
     let cluster = snapshot(0, "{ leader: 1, replicas: [1, 2, 3], isr: [1, 2, 3] }");
     let report = crate::rehearse(&cluster, &upgrade("4.2"), &options).expect("it is later");
-    let phrases = ["rollback: [works if", "confirm_irreversible &&\n  kafka features upgrade"];
+    let phrases = ["rollback:** [works if", "confirm_irreversible &&\n  kafka features upgrade"];
     assert_says(&report, Verdict::Pass, &phrases);
     assert!(report.rows.is_empty() && !report.gates.is_empty());
 
