@@ -9,7 +9,7 @@ test("a cell of the what-if table opens its run in one window", async ({ page })
   await page.clock.install();
   await page.setViewportSize({ width: 1440, height: 900 });
   await page.goto(address("what-if"));
-  await expect(page.locator("#verdict")).toContainText("At risk");
+  await expect(page.locator("dl").first()).toContainText("At risk");
   await page.getByRole("button", { name: "DOWN" }).first().press("Enter");
   const run = page.frameLocator("iframe");
   await run.getByRole("button", { name: "Metrics" }).click();

@@ -103,7 +103,7 @@ test("a dropped Strimzi file is analysed, and is only shared on request", async 
     return transfer;
   }, text);
   await page.locator(".drop").dispatchEvent("drop", { dataTransfer });
-  const verdict = await page.frameLocator("iframe").locator("#verdict dd").first().innerText();
+  const verdict = await page.frameLocator("iframe").locator("dd").first().innerText();
   expect(rehearsal(["what-if", path]).replace(/\s+/g, " ")).toContain(verdict);
 
   await page.getByRole("link", { name: "Inject faults manually" }).click();

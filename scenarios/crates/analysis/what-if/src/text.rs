@@ -1,5 +1,6 @@
 //! Formats an answer as text.
 
+use render::document::{Block, Text};
 use report::style::{Paint, Style, first_names, group_digits, pluralize};
 use scenario::expect::LossCause;
 
@@ -7,31 +8,23 @@ use super::answer::{Answer, NodeLoss};
 use super::measurement::{NEVER_ARRIVED, NO_COPY_LEFT};
 use super::outages::{AffectedPartitions, OperationOutage};
 use super::question::FailureMode;
-use crate::matrix::SubjectKind;
+use crate::matrix::{SubjectKind, new_document};
 
 /// The maximum width of comments in a scenario.
 const COMMENT_WIDTH: usize = 98;
-const LABEL_WIDTH: usize = 13;
 
 /// If there are more topic groups than this, they are listed below the result instead of in the
 /// header.
 const TOPIC_KINDS_MAX: usize = 2;
 
 /// A labelled line of the answer. Only the label is painted.
-struct AnswerLine {
-    label: &'static str,
-    paint: Paint,
-    text: String,
-}
-
-fn line(label: &'static str, paint: Paint, text: impl ToString) -> AnswerLine {
-    AnswerLine { label, paint, text: text.to_string() }
+fn line(label: &str, paint: Paint, text: impl ToString) -> (Text, Text) {
+    (Text::from(label).painted(paint), Text::prose(text.to_string()))
 }
 
 impl Answer {
     /// Formats the answer for the terminal.
     pub fn render(&self, style: &Style) -> String {
-        let question = style.paint(Paint::Bold, style.wrap_after("", &self.question_text()).trim());
         let mut cluster = self.cluster.clone();
         let mut lines = self.lines();
         if self.topics.len() <= TOPIC_KINDS_MAX {
@@ -40,13 +33,13 @@ impl Answer {
             lines.extend(self.topics.iter().map(|topics| line("topics", Paint::Dim, topics)));
         }
 
-        let summary = style.wrap_after("", &self.summary());
-        let cluster = style.wrap_after("", &cluster);
-        let mut output = format!("{question}\n{summary}{cluster}\n");
-        for AnswerLine { label, paint, text } in lines {
-            output += &style.wrap_labelled("  ", paint, label, LABEL_WIDTH, &text);
-        }
-        output
+        let mut document = new_document();
+        document.push(Block::Heading(1, self.question_text().into()));
+        document.paragraph(self.summary());
+        document.paragraph(cluster);
+        document.push(Block::Gap);
+        document.facts(lines);
+        document.to_text(style)
     }
 
     /// Summarises the result: data loss, lasting outages, then temporary outages.
@@ -140,7 +133,7 @@ impl Answer {
         text + "?"
     }
 
-    fn lines(&self) -> Vec<AnswerLine> {
+    fn lines(&self) -> Vec<(Text, Text)> {
         let mut lines = Vec::new();
         if !self.already_down.is_empty() {
             let text = format!(

@@ -4,14 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kafka_wire::topic_names::TRANSACTION_STATE;
+use render::document::{Block, Text};
 use report::run::Verdict;
 use report::style::{Paint, Style, first_names, pluralize};
 use serde::{Deserialize, Serialize};
 
+use super::document::{USE_ALL, facts, new_document};
 use super::label::Label;
-use super::text::lines;
 use super::verdict::seconds;
-use super::{Column, ImpactLevel, Prominence, SubjectImpact, SubjectKind, ToleranceMatrix, Unit};
+use super::{Column, ImpactLevel, Prominence, SubjectKind, ToleranceMatrix, Unit};
 
 /// The maximum number of failures to list, and of topics to list per failure. The rest appear only
 /// as a count.
@@ -239,7 +240,7 @@ impl BaselineCheck {
             Verdict::Inconclusive => (words[2], Paint::Warning),
         };
 
-        let mut text = String::new();
+        let mut document = new_document();
         for (_, column) in tolerance.certain_columns() {
             let new: BTreeSet<&str> = self
                 .new
@@ -249,14 +250,14 @@ impl BaselineCheck {
                 .collect();
             let counts = |name: &str| new.contains(name);
             let Some(which) = column.which(|loss| loss.impacts(&counts)) else {
-                text += &style.wrap_after("  ", &self.describe_survival(column));
+                document.push(Block::Detail(self.describe_survival(column).into()));
                 continue;
             };
 
             let subjects = tolerance.describe_subjects(new.iter().copied());
             let verb = if self.verdict == Verdict::Fail { "cannot" } else { "may not" };
-            text +=
-                &style.wrap_after("  ", &format!("{subjects} {verb} survive the loss of {which}"));
+            let text = format!("{subjects} {verb} survive the loss of {which}");
+            document.push(Block::Detail(text.into()));
 
             // Otherwise the details would be those of placeholders.
             if self.verdict != Verdict::Fail {
@@ -266,24 +267,20 @@ impl BaselineCheck {
                 column.losses.iter().filter(|loss| loss.impacts(&counts)).collect();
             let listed = if shows_all { failing.len() } else { LISTED_LOSSES_MAX };
             for loss in failing.iter().take(listed) {
-                let impacts: Vec<SubjectImpact> =
-                    loss.impacts.iter().filter(|entry| counts(&entry.subject)).cloned().collect();
                 if column.losses.len() > 1 {
-                    text += &format!("  {}\n", style.paint(Paint::Bold, &loss.name));
+                    document.push(Block::Detail(Text::from(&loss.name).painted(Paint::Bold)));
                 }
-                text += &tolerance.impact_lines(
-                    &super::LossOutcome { impacts, ..(*loss).clone() },
-                    if shows_all { usize::MAX } else { LISTED_IMPACTS_MAX },
-                    style,
-                );
+                let impacts = loss.impacts.iter().filter(|entry| counts(&entry.subject));
+                let listed = if shows_all { usize::MAX } else { LISTED_IMPACTS_MAX };
+                document.push(tolerance.impact_list(impacts.collect(), listed, USE_ALL));
             }
             if failing.len() > listed {
-                text +=
-                    &format!("  and {} more (use --all to list them)\n", failing.len() - listed);
+                let more = failing.len() - listed;
+                document.push(Block::Detail(format!("and {more} more{USE_ALL}").into()));
             }
         }
 
-        text += &lines(&tolerance.capacity_lines(), style);
+        document.push(facts(tolerance.capacity_lines()));
         let mut notes: Vec<_> = self
             .inconclusive_reasons
             .iter()
@@ -313,11 +310,12 @@ impl BaselineCheck {
             tolerance.notes().into_iter().filter(|(label, _)| *label != Label::Inconclusive),
         );
 
+        document.push(facts(notes));
         format!(
-            "{}  {}\n{text}{}",
+            "{}  {}\n{}",
             style.paint(paint, word),
             tolerance.inventory(),
-            lines(&notes, style)
+            document.to_text(style)
         )
     }
 }

@@ -61,6 +61,16 @@ impl Label {
         }
     }
 
+    /// Whether backticks in the line mark options and settings. In the other lines, they can only
+    /// be part of a user's name for something, such as a rack.
+    pub fn has_code(self) -> bool {
+        use Label::*;
+        matches!(
+            self,
+            FixFirst | Unknown | Disks | Inconclusive | Warning | Assumption | NotSimulated | Pods
+        )
+    }
+
     pub fn paint(self) -> Paint {
         match self {
             Self::Survives | Self::ByTopic | Self::After | Self::Better => Paint::Success,

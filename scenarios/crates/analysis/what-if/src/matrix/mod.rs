@@ -4,11 +4,11 @@
 
 pub mod baseline;
 mod capacity;
+mod document;
 pub mod gate;
 mod label;
 mod page;
 mod summary;
-mod text;
 mod verdict;
 
 use std::sync::Arc;
@@ -18,6 +18,7 @@ use serde::Serialize;
 pub use self::capacity::{CapacityFinding, Resource};
 use self::label::Label;
 
+pub(crate) use document::new_document;
 pub(crate) use page::CellRun;
 pub use summary::{LostTolerance, StopImpact};
 pub use verdict::alternatives;

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use report::style::{first_names, group_digits, pluralize};
+use render::document::Text;
+use report::style::{Paint, first_names, group_digits, pluralize};
 
 use super::label::Label;
 use super::{
@@ -192,33 +193,18 @@ impl MatrixSubject {
     }
 }
 
-#[derive(Clone, Copy)]
-pub(super) enum CellStatus {
-    Unaffected,
-    Recovers,
-    Fails,
-}
-
-/// What the matrix shows for one operation and failure type.
-pub(super) struct CellText {
-    /// For example `DOWN 4/6`, `11 s` or `ok`.
-    pub text: String,
-    pub status: CellStatus,
-}
-
-impl CellText {
-    /// `count` is the number of the column's failures that have the impact called `word`.
-    pub fn new(count: usize, word: &str, pause_ms: u64, column: &Column) -> Self {
-        let (status, text) = match (count, column.losses.len()) {
-            (0, _) if pause_ms == 0 => (CellStatus::Unaffected, "ok".to_owned()),
-            (0, _) => (CellStatus::Recovers, seconds(pause_ms)),
-            (count, all) if count == all => (CellStatus::Fails, word.to_owned()),
-            (count, all @ ..100) => (CellStatus::Fails, format!("{word} {count}/{all}")),
-            // At least 1%, so that a rare failure does not read as none.
-            (count, all) => (CellStatus::Fails, format!("{word} {}%", (count * 100 / all).max(1))),
-        };
-        Self { text, status }
-    }
+/// What the matrix shows for one operation and failure type: `DOWN 4/6`, `11 s` or `ok`. `count` is
+/// the number of the column's failures that have the impact called `word`.
+pub(super) fn cell_text(count: usize, word: &str, pause_ms: u64, column: &Column) -> Text {
+    let text = match (count, column.losses.len()) {
+        (0, _) if pause_ms == 0 => return Text::from("ok").painted(Paint::Dim),
+        (0, _) => return seconds(pause_ms).into(),
+        (count, all) if count == all => word.to_owned(),
+        (count, all @ ..100) => format!("{word} {count}/{all}"),
+        // At least 1%, so that a rare failure does not read as none.
+        (count, all) => format!("{word} {}%", (count * 100 / all).max(1)),
+    };
+    Text::from(text).painted(Paint::Failure)
 }
 
 impl Fix {
