@@ -13,7 +13,6 @@ pub mod html;
 pub mod impact_rows;
 #[cfg(feature = "analyses")]
 pub mod kafka_variants;
-pub mod markdown;
 #[warn(missing_docs)]
 #[cfg(feature = "analyses")]
 pub mod monitoring;

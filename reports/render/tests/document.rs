@@ -82,7 +82,7 @@ fn markdown_words(markdown: &str) -> String {
             _ => panic!("{event:?} in {markdown}"),
         }
     }
-    words.replace("INCONCLUSIVE :", "INCONCLUSIVE:")
+    words
 }
 
 fn html_words(html: &str) -> String {

@@ -1,10 +1,9 @@
 //! Writes a document as GitHub Flavored Markdown. Names from input files cannot add links, images
 //! or HTML to a job summary, or commands to a runbook.
 
-use report::style::{Paint, Style};
+use report::style::Paint;
 
 use super::{Block, Document, Span, Text, join, lines};
-use crate::text::verdict_text;
 
 impl Document {
     pub fn to_markdown(&self) -> String {
@@ -16,8 +15,7 @@ impl Document {
 fn block(block: &Block) -> String {
     match block {
         Block::Verdict { verdict, subject, headline } => {
-            let word = verdict_text(*verdict, &Style::default());
-            format!("# {}\n\n**{word}**: {}\n", inline(subject), inline(headline))
+            format!("# {}: {}\n\n{}\n", verdict.word(), inline(subject), inline(headline))
         }
         Block::Heading(level, title) => format!("{} {}\n", "#".repeat(*level), inline(title)),
         Block::Step(number, title) => format!("### {number}. {}\n", inline(title)),

@@ -15,7 +15,7 @@ impl Document {
             }
             output += &match block {
                 Block::Verdict { verdict, headline, .. } => {
-                    let width = verdict_text(*verdict, &Style::default()).len();
+                    let width = verdict.word().len();
                     wrap(
                         &format!("{}  ", verdict_text(*verdict, style)),
                         width + 2,

@@ -116,21 +116,6 @@ pub(crate) fn style_sheet() -> &'static str {
     style
 }
 
-/// A page that summarises many runs. `body` is HTML.
-#[cfg(feature = "analyses")]
-pub fn overview_page(title: &str, body: &str) -> String {
-    let blocks = vec![crate::document::Block::Html(body.to_owned())];
-    crate::document::Document { blocks, label_width: 0 }.to_page(title)
-}
-
-/// The first two lines of an overview page: the verdict with its subject, and the headline.
-pub fn overview_header(verdict: Verdict, subject: &str, headline: &str) -> String {
-    let (word, subject, headline) = (word(verdict), escape(subject), with_code(headline));
-    format!(
-        "<p class=\"verdict {word}\"><b>{word}</b> <span>{subject}</span></p><h1>{headline}</h1>"
-    )
-}
-
 /// Fills in the template. `connect` lists the sources that the content security policy lets the
 /// page connect to.
 fn fill(template: &str, connect: &str, title: &str, body: &str, data: &impl Serialize) -> String {

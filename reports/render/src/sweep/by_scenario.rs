@@ -9,7 +9,8 @@ use report::known::UNEXPLAINED;
 use report::run::Verdict;
 use report::style::{Paint, Style, escape_control_chars, format_seconds, pluralize};
 
-use super::{impact, known_issues};
+use super::document::{add_impact, add_known_issues};
+use crate::document::Document;
 use crate::text::{NOT_LISTED, table, verdict_text};
 
 /// The maximum number of failure groups shown. Further groups are only counted.
@@ -78,9 +79,14 @@ pub fn render(batch: &Batch, style: &Style) -> String {
     {
         text.push_str(&format!("{}  {command}\n\n", style.wrap_after("", UNEXPLAINED)));
     }
+
+    let mut shared = Document::default();
+    add_impact(&mut shared, batch);
+    add_known_issues(&mut shared, batch);
+    let gap = if shared.blocks.is_empty() { "" } else { "\n" };
     text + &verdict_table(batch, style)
-        + &impact(batch, style)
-        + &known_issues(batch, style)
+        + gap
+        + &shared.to_text(style)
         + &outages(batch, style)
         + &coverage_points(batch, style)
 }

@@ -2,19 +2,17 @@
 //! rate: for a terminal, and as JSON, Markdown and JUnit.
 
 pub mod by_scenario;
-mod page;
+mod document;
 
 use std::collections::BTreeMap;
 
 use report::batch::{Batch, FailureClass, FailureGroup, RunGroup, SweptFailure};
 use report::known::UNEXPLAINED;
 use report::run::Verdict;
-use report::style::{Paint, Style, escape_control_chars, first_names, group_digits, pluralize};
+use report::style::{escape_control_chars, first_names, group_digits, pluralize};
 use serde_json::json;
 
-use crate::markdown;
-use crate::text::verdict_text;
-pub use page::page;
+pub use document::{markdown, page, render};
 
 /// Formats the failure count and, if all runs passed, an upper bound on the failure rate.
 pub fn bound(batch: &Batch) -> String {
@@ -120,66 +118,6 @@ fn coverage_lines(batch: &Batch) -> Vec<String> {
     lines
 }
 
-/// Formats the result for a terminal.
-pub fn render(batch: &Batch, style: &Style) -> String {
-    let verdict = verdict_text(batch.verdict(), style);
-    let mut text = format!("{verdict}  {}\n", bound(batch));
-    for (label, row) in scope_rows(batch) {
-        text += &style.wrap_after(&format!("{label}: "), &escape_control_chars(&row));
-    }
-    for remark in remarks(batch) {
-        text += &style.wrap_after("", &remark);
-    }
-
-    for found @ FailureGroup { failure, runs: group } in &batch.failures() {
-        let (invariant, message) = (failure.title(), &failure.message);
-        let heading = format!("{invariant}  {}", runs_text(group));
-        text.push_str(&format!("\n{}\n", style.paint(Paint::Bold, &heading)));
-        text.push_str(&style.wrap_after("  ", &escape_control_chars(message)));
-        // A result of all runs together has no seed to replay.
-        if group.count == 0 {
-            continue;
-        }
-        text.push_str(&format!("  seeds   {}\n", seeds_text(group)));
-        text.push_str(&format!("  replay  {}\n", style.paint(Paint::Dim, group.reproduce())));
-        if let Some(command) = found.report_command() {
-            for key in
-                group.unexplained_keys.iter().filter(|key| !batch.baseline().contains_key(*key))
-            {
-                text.push_str(&format!("  id      {}\n", escape_control_chars(key)));
-            }
-            text.push_str(&format!("{}    {command}\n", style.wrap_after("  ", UNEXPLAINED)));
-        }
-    }
-
-    // The counterexample follows, and is what the reader needs.
-    if batch.first_counterexample().is_some()
-        && batch.scopes().iter().all(|(_, scope)| scope.has_own_clients)
-    {
-        return text + &known_issue_names(batch, style);
-    }
-    if batch.worst_class() == Some(FailureClass::Unexplained) {
-        text += &style.wrap_after(
-            "",
-            "To accept a failure meanwhile, add its ids to a file, one per line, \
-                 and pass that file as `--baseline`.",
-        );
-    }
-
-    text.push_str(&impact(batch, style));
-    let coverage = coverage_lines(batch);
-    if !coverage.is_empty() {
-        text.push_str(&format!("\n{}\n", style.paint(Paint::Bold, "Coverage gaps")));
-        text.extend(coverage.iter().map(|line| style.wrap_after("  - ", line)));
-    }
-    text.push_str(&known_issues(batch, style));
-
-    let hours = batch.totals.simulated_seconds / 3600.0;
-    let cpu = batch.totals.cpu_seconds;
-    text.push_str(&format!("\n{hours:.1} simulated hours in {cpu:.0} s of CPU time\n"));
-    text
-}
-
 /// Formats the result as one line of JSON.
 pub fn to_json(batch: &Batch) -> serde_json::Value {
     let mut failures = Vec::new();
@@ -227,53 +165,6 @@ pub fn to_json(batch: &Batch) -> serde_json::Value {
         "simulated_seconds": batch.totals.simulated_seconds,
         "cpu_seconds": batch.totals.cpu_seconds,
     })
-}
-
-/// Formats the result as Markdown, for pull requests and job summaries.
-pub fn markdown(batch: &Batch) -> String {
-    let mut text = format!("### rehearsal: {}, {}\n\n", batch.verdict().word(), bound(batch));
-    for (label, row) in scope_rows(batch) {
-        text += &format!("**{label}:** {}\n\n", markdown::text(&row));
-    }
-
-    if !batch.failures().is_empty() {
-        text.push_str("| invariant | runs | observed | replay |\n|---|---|---|---|\n");
-        for FailureGroup { failure, runs: group } in &batch.failures() {
-            let (invariant, message) = (failure.title(), &failure.message);
-            text.push_str(&markdown::row([
-                markdown::text(&invariant),
-                group.count.to_string(),
-                markdown::text(message),
-                markdown::code(group.reproduce()),
-            ]));
-        }
-        text.push('\n');
-    }
-
-    for found in &batch.failures() {
-        if let Some(command) = found.report_command() {
-            let invariant = found.failure.title();
-            let command = markdown::code(command);
-            text.push_str(&format!("**{invariant}**: {UNEXPLAINED} {command}\n\n"));
-        }
-    }
-
-    for remark in remarks(batch) {
-        text += &format!("{}\n\n", markdown::text(&remark));
-    }
-    text.extend(
-        batch.totals.impact.lines().iter().map(|line| format!("- {}\n", markdown::text(line))),
-    );
-    for (issue, group) in batch.totals.known_issues() {
-        let name = &issue.name;
-        let runs = runs_text(group);
-        let description = issue.paragraph();
-        let command = markdown::code(group.reproduce());
-        text.push_str(&format!(
-            "- Known issue **{name}** ({runs}): {description} Replay: {command}\n"
-        ));
-    }
-    text
 }
 
 /// Formats one GitHub Actions error annotation per failure group.
@@ -373,36 +264,6 @@ pub fn junit(batch: &Batch) -> String {
     text + &format!("    <system-out>{notes}</system-out>\n  </testsuite>\n</testsuites>\n")
 }
 
-/// One line for each known issue.
-fn known_issue_names(batch: &Batch, style: &Style) -> String {
-    let mut text = String::new();
-    for (issue, group) in batch.totals.known_issues() {
-        text += &style
-            .wrap_after("Known issue: ", &format!("{} (seeds {})", issue.name, seeds_text(group)));
-    }
-    text
-}
-
-fn known_issues(batch: &Batch, style: &Style) -> String {
-    let mut text = String::new();
-    for (issue, group) in batch.totals.known_issues() {
-        let heading = format!("Known issue: {}  {}", issue.name, runs_text(group));
-        text.push_str(&format!("\n{}\n", style.paint(Paint::Bold, &heading)));
-        text.push_str(&issue.render("  ", style));
-        text.push_str(&format!("  seeds       {}\n", seeds_text(group)));
-        text.push_str(&format!("  replay      {}\n", style.paint(Paint::Dim, group.reproduce())));
-    }
-    text
-}
-
-/// The "Impact" section; empty if no run had any impact.
-fn impact(batch: &Batch, style: &Style) -> String {
-    let lines = batch.totals.impact.lines();
-    let lines: String = lines.iter().map(|line| style.wrap_after("  - ", line)).collect();
-    let heading = style.paint(Paint::Bold, "Impact");
-    if lines.is_empty() { lines } else { format!("\n{heading}\n{lines}") }
-}
-
 /// A JUnit report with one test case, for an analysis that has a single verdict. `details` is its
 /// complete text, whose first line is the result.
 pub fn junit_of_analysis(name: &str, verdict: Verdict, details: &str) -> String {
@@ -422,10 +283,6 @@ pub fn junit_of_analysis(name: &str, verdict: Verdict, details: &str) -> String 
         message,
         lines.join("\n")
     )
-}
-
-fn runs_text(group: &RunGroup) -> String {
-    if group.count == 0 { "all runs".to_owned() } else { pluralize(group.count, "run", "runs") }
 }
 
 fn seeds_text(group: &RunGroup) -> String {

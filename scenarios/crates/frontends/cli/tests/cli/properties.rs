@@ -45,9 +45,9 @@ fn a_passing_sweep_says_what_it_tested() {
     let (_, swept) = sweep(TEXTBOOK, &["--seeds", "1..5"]);
     assert_eq!(swept.code, Some(0), "{}", swept.out);
     let parts = [
-        "Property: no-data-loss; max-outage 60s\n",
-        "Faults: one host at a time (of 3)",
-        "Not applicable: finally victims(down) is down",
+        "Property        no-data-loss; max-outage 60s\n",
+        "Faults          one host at a time (of 3)",
+        "Not applicable  finally victims(down) is down",
         "had an outage (first: seed 1)",
     ];
     assert_has(&swept.out, &parts);
@@ -70,7 +70,7 @@ fn each_classic_weakness_gives_a_counterexample_with_one_fault() {
         assert_eq!(swept.code, Some(1), "{weak}{}", swept.err);
         let [_, found] = &json_lines(&swept.out)[..] else { panic!("{}", swept.out) };
         let page = std::fs::read_to_string(directory.path().join("sweep.html")).expect("a page");
-        assert_has(&page, &["<h2>Failures</h2>", "<h2>Counterexample"]);
+        assert_has(&page, &["<dt>replay</dt>", "<h2>Counterexample"]);
 
         let file = directory.path().join(found["file"].as_str().expect("it was saved"));
         let saved = std::fs::read_to_string(&file).expect("the file exists");
