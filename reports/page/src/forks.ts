@@ -24,6 +24,8 @@ export interface Run {
   seed: string;
   report: Report;
   fingerprint: string;
+  /** Set if the scenario is a saved run, and the user has not changed it. */
+  saved_run: { replay: string; message: string } | null;
   scenario: string;
   test: string;
   command: string;

@@ -109,6 +109,8 @@ export function Playground({ query }: { query: string }) {
       const versions = { linked: link.version ?? "?", current: contents.version };
       if (!isSame) {
         notice.value = t("share-different-run", versions);
+      } else if (run.saved_run && run.saved_run.replay !== "identical") {
+        notice.value = run.saved_run.message;
       } else if (link.version && link.version !== contents.version) {
         notice.value = t("share-same-run", versions);
       }
