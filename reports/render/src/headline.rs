@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use report::impact::QuorumKind;
 use report::rule::Rule;
 use report::run::{Outage, Run, Symptom, Work};
-use report::service::QuorumKind;
 use report::style::{first_names, format_length, format_seconds, group_digits, pluralize};
 use report::subject::Subject;
 

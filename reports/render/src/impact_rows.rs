@@ -3,13 +3,13 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use report::impact::{ACKS_ONE_LOSS, PartitionOutage, PartitionState};
+use report::impact::{
+    ACKS_ONE_LOSS, CommitOutage, LockHandover, NodeFailure, PartitionOutage, PartitionState,
+    QuorumKind, QuorumOutage, Stall, StallKind,
+};
 use report::rule::Rule;
 use report::run::{
     AllowedMetadataLoss, ClientSummary, InconclusiveKind, Outage, ReaderSummary, Run, Symptom, Work,
-};
-use report::service::{
-    CommitOutage, LockHandover, NodeFailure, QuorumKind, QuorumOutage, Stall, StallKind,
 };
 use report::style::{first_names, format_length, format_seconds, group_digits};
 use report::subject::{NOTABLE, Subject};

@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 
+use crate::impact::QuorumKind;
 use crate::origin::Origin;
-use crate::service::QuorumKind;
 use crate::style::first_names;
 
 /// One change that an operator can make. Avoiding a fault is not such a change.

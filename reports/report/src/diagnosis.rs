@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::change::Change;
-use crate::service::NodeFailure;
+use crate::impact::NodeFailure;
 pub use crate::subject::{Amount, Subject};
 use crate::time::seconds;
 

@@ -22,6 +22,7 @@ pub mod diagnostic_code;
 #[warn(missing_docs)]
 pub mod failure_id;
 pub mod finding_code;
+#[warn(missing_docs)]
 pub mod impact;
 pub mod inspect;
 #[warn(missing_docs)]
@@ -43,8 +44,6 @@ pub mod rule;
 #[warn(missing_docs)]
 pub mod run;
 pub mod run_data;
-#[warn(missing_docs)]
-pub mod service;
 pub mod style;
 #[warn(missing_docs)]
 pub mod subject;

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use crate::impact::PartitionOutage;
+use crate::impact::{LockHandover, PartitionOutage, QuorumOutage, Stall, StallKind};
 use crate::rule::Rule;
 use crate::run::{Outage, Run, Symptom, Violation};
-use crate::service::{LockHandover, QuorumOutage, Stall, StallKind};
 use crate::style::format_length;
 use crate::subject::{Amount, NOTABLE, Subject};
 use crate::time::Period;

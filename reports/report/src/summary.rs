@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use crate::impact::QuorumKind;
 use crate::run::{ExpectationStatus, Run, Violation};
-use crate::service::QuorumKind;
 
 impl Run {
     /// A few lines for a snapshot test. They contain no fingerprint, measured time, count or path,

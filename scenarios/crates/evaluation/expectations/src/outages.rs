@@ -5,10 +5,9 @@
 
 use locales::{Message, message};
 use machine::{Duration, Instant};
-use report::impact::{Impact, PartitionState};
+use report::impact::{CommitOutage, Impact, PartitionState};
 use report::run::ExpectationStatus::{self, Held, NotEvaluated, Violated};
 use report::run::{ExpectationKind, Outage};
-use report::service::CommitOutage;
 use report::style::format_length;
 use report::time::{Micros, Period};
 use scenario::expect::OutageEnd;

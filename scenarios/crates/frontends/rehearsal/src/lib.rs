@@ -106,9 +106,7 @@ pub mod results {
     pub use report::failure_id::{FailureId, FailureReason};
     pub use report::finding_code::FindingCode;
     #[doc(inline)]
-    pub use report::impact::{
-        Impact, LowestRedundancy, PartitionOutage, PartitionState, RecordLoss, Redundancy,
-    };
+    pub use report::impact::*;
     pub use report::known::{KnownIssueInfo, ViolationKind};
     #[doc(inline)]
     pub use report::not_simulated::NotSimulated;
@@ -124,7 +122,6 @@ pub mod results {
         ExpectationKind, ExpectationStatus, InconclusiveKind, InconclusiveReason, Outage,
         ReaderSummary, Statistics, StepEffect, Symptom, Table, Violation, Work,
     };
-    pub use report::service::*;
     pub use report::time::Period;
     #[doc(inline)]
     pub use report::verdict::Conclusion;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use report::diagnosis::{Amount, Cause, CausingStep, Subject};
+use report::impact::StallKind;
 use report::run::{ExecutedStep, Run};
-use report::service::StallKind;
 use report::subject::NOTABLE;
 use report::time::Period;
 use scenario::action::ActionKind;

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use report::diagnosis::{Diagnosis, ObservedEvent, Subject};
+use report::impact::StallKind;
 use report::run::{Run, Symptom, Work};
 use report::run_data;
-use report::service::StallKind;
 use report::subject::NOTABLE;
 use report::time::{Micros, duration};
 use report::timeline::{Aspect, TimelineEntry, TimelineKind};

@@ -6,9 +6,9 @@
 use std::time::Duration;
 
 use report::diagnosis::{Amount, Diagnosis, Effect, Experiment, Harm, Subject};
+use report::impact::{NodeFailure, StallKind};
 use report::rule::Rule;
 use report::run::{InconclusiveKind, Run, Violation};
-use report::service::{NodeFailure, StallKind};
 use report::subject::NOTABLE;
 
 use scenario::plan::Plan;

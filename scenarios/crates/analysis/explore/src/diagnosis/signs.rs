@@ -3,9 +3,8 @@
 
 use machine::SortedSet;
 use report::diagnosis::Subject;
-use report::impact::PartitionState;
+use report::impact::{PartitionState, StallKind};
 use report::run::{Outage, Run, Symptom, Work};
-use report::service::StallKind;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Sign {

@@ -1,7 +1,7 @@
 //! Records when group members read records, but miss their automatic offset commits.
 
 use machine::{Duration, Instant, SortedMap};
-use report::service::CommitOutage;
+use report::impact::CommitOutage;
 use report::time::{Period, duration};
 use scenario::client::ClientWorkload;
 use scenario::plan::Plan;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use machine::SortedMap;
+use report::impact::LockHandover;
 use report::run::ExecutedStep;
-use report::service::LockHandover;
 use report::time::Period;
 use scenario::client::ClientWorkload;
 use scenario::plan::Plan;

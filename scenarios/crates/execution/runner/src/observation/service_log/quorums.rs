@@ -4,8 +4,7 @@ use std::cmp::Ordering;
 
 use history::{History, MetadataOwner, WorldQuery};
 use machine::{Duration, Instant, SortedMap};
-use report::impact::Impact;
-use report::service::{QuorumKind, QuorumOutage, StallKind, VoterCounts};
+use report::impact::{Impact, QuorumKind, QuorumOutage, StallKind, VoterCounts};
 use report::subject::NOTABLE;
 use report::time::{Period, duration};
 use world::NodeId;

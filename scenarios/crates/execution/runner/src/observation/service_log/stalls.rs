@@ -5,7 +5,7 @@ use history::kafka::ObservedPartition;
 use invariants::InvariantSet;
 use kafka_wire::id::{Offset, TopicPartition};
 use machine::{Duration, Instant, SortedMap};
-use report::service::{Stall, StallKind};
+use report::impact::{Stall, StallKind};
 use report::time::{Period, duration};
 use scenario::cluster_query::MigrationPhase;
 
