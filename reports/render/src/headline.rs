@@ -11,7 +11,8 @@ use report::run::{Outage, Run, Symptom, Work};
 use report::style::{first_names, format_length, format_seconds, group_digits, pluralize};
 use report::subject::Subject;
 
-use crate::impact_rows::{missed_commits, stall_text, unnoticed_acknowledgements};
+use crate::impact_rows::unnoticed_acknowledgements;
+use crate::incidents::{missed_commits, stall_text};
 use crate::rows::how_long;
 
 /// With more topics than this, the headline names only a few and counts the rest.

@@ -11,6 +11,7 @@ pub mod explain;
 pub mod headline;
 pub mod html;
 pub mod impact_rows;
+pub mod incidents;
 #[cfg(feature = "analyses")]
 pub mod kafka_variants;
 #[warn(missing_docs)]

@@ -47,7 +47,7 @@ use history::{History, NodeEvent};
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{Duration, Instant, SortedMap};
-use render::{diagnosis_rows, impact_rows};
+use render::{diagnosis_rows, incidents};
 use report::run::{Run, Verdict};
 use runner::{Case, RunObserver};
 use scenario::record;
@@ -122,7 +122,7 @@ pub fn answer(
     let has_failed = runs.iter().any(|run| !run.violations.is_empty());
     answer.verdict = if has_failed { Verdict::Fail } else { run.verdict };
     let lost_quorum = run.impact.quorum_outages.iter().find(|outage| !outage.voters.could_elect);
-    answer.quorum = lost_quorum.map(impact_rows::quorum_outage);
+    answer.quorum = lost_quorum.map(incidents::quorum_outage);
     if run.impact.margin.voters == Some(0) {
         answer.quorum = Some("it has no voter to spare, so one more failure loses it".to_owned());
     }
