@@ -3,6 +3,7 @@
 use report::diagnosis::{
     Amount, Cause, Diagnosis, Effect, Experiment, Harm, ObservedEvent, Subject,
 };
+use report::incident::IncidentKind;
 use report::run::Run;
 use report::style::{first_names, pluralize};
 
@@ -58,7 +59,7 @@ fn select_events<'d>(
     // the limit and leave the stall unexplained.
     let stall_events = diagnoses
         .iter()
-        .filter(|diagnosis| matches!(diagnosis.subject, Subject::Stall(_)))
+        .filter(|diagnosis| matches!(diagnosis.subject, Subject::Incident(IncidentKind::Stall, _)))
         .filter_map(|diagnosis| diagnosis.events.first());
     let all_events = diagnoses.iter().flat_map(|diagnosis| &diagnosis.events);
 

@@ -2,6 +2,7 @@
 //! Kafka or ZooKeeper rule that explains it.
 
 use report::diagnosis::{Amount, Diagnosis, Subject};
+use report::incident::{Incident, IncidentKind};
 use report::known::KnownIssueInfo;
 use report::run::Run;
 use report::run_data;
@@ -35,14 +36,12 @@ impl<'a> Explanation<'a> {
     /// The outage at time `at` (in µs) or, by default, the run's main subject.
     pub fn subject(run: &Run, at: Option<u64>) -> Option<Subject> {
         let Some(at) = at else { return run.main_subject() };
-        let impact = &run.impact;
-        let outages = (0..impact.outages.len()).map(Subject::Outage);
-        let quorums = (0..impact.quorum_outages.len()).map(Subject::QuorumOutage);
-        let stalls = (0..impact.stalls.len()).map(Subject::Stall);
-        outages.chain(quorums).chain(stalls).find(|subject| {
-            let period = subject.period(run);
+        let kinds = [IncidentKind::Outage, IncidentKind::QuorumOutage, IncidentKind::Stall];
+        let mut incidents = kinds.into_iter().flat_map(|kind| run.impact.incidents_of(kind));
+        let ongoing = incidents.find(|Incident { period, .. }| {
             period.from.micros() <= at && period.to.is_none_or(|to| at <= to.micros())
-        })
+        });
+        ongoing.as_ref().map(Subject::from)
     }
 
     /// Explains [`Self::subject`] if the run has a diagnosis of it, or else the event at time `at`.

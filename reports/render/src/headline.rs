@@ -3,17 +3,15 @@
 //! ones, and topics are only listed together if they were affected in the same way.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
-use report::impact::QuorumKind;
+use report::incident::IncidentKind;
 use report::rule::Rule;
 use report::run::{Outage, Run, Symptom, Work};
 use report::style::{first_names, format_length, format_seconds, group_digits, pluralize};
 use report::subject::Subject;
 
 use crate::impact_rows::unnoticed_acknowledgements;
-use crate::incidents::{missed_commits, stall_text};
-use crate::rows::how_long;
+use crate::incidents::{self, SIMULTANEOUS};
 
 /// With more topics than this, the headline names only a few and counts the rest.
 const TOPICS_MAX: usize = 3;
@@ -21,9 +19,6 @@ const TOPICS_MAX: usize = 3;
 /// The failures that are not those of an invariant.
 const SCENARIO_CHECKS: [Rule; 5] =
     [Rule::Expect, Rule::Recovery, Rule::DataLoss, Rule::Guest, Rule::Panic];
-
-/// Outages that start within this time of each other are reported as one.
-const SIMULTANEOUS: Duration = Duration::from_secs(5);
 
 /// The run's leading subjects, worst first, and whether clients were spared.
 pub fn headline(run: &Run) -> String {
@@ -35,8 +30,8 @@ pub fn headline(run: &Run) -> String {
         | Subject::KnownIssue(_)
         | Subject::LostRecords
         | Subject::SeparateEnsembles
-        | Subject::SharedLock(_) => 0,
-        Subject::QuorumOutage(_) => 1,
+        | Subject::Incident(IncidentKind::SharedLock, _) => 0,
+        Subject::Incident(IncidentKind::QuorumOutage, _) => 1,
         _ => 2,
     });
 
@@ -55,7 +50,8 @@ pub fn headline(run: &Run) -> String {
     }
 
     sentences.extend(subjects.iter().filter_map(|subject| sentence(*subject, run)));
-    if !subjects.iter().any(|subject| matches!(subject, Subject::Outage(_))) {
+    if !subjects.iter().any(|subject| matches!(subject, Subject::Incident(IncidentKind::Outage, _)))
+    {
         sentences.extend(outages(run));
     }
 
@@ -64,7 +60,7 @@ pub fn headline(run: &Run) -> String {
         let kind = if run.has_guests { "built-in " } else { "" };
         let text = if run.has_idle_clients() {
             format!("No {kind}Kafka client completed a request.")
-        } else if !impact.commit_outages.is_empty() {
+        } else if impact.unavailable_operations().next().is_some() {
             "Reads and writes continued.".to_owned()
         } else {
             format!("No {kind}client had an outage.")
@@ -91,12 +87,6 @@ pub fn headline(run: &Run) -> String {
 /// Returns `None` for an unmet expectation, which reports list separately.
 fn sentence(subject: Subject, run: &Run) -> Option<String> {
     let impact = &run.impact;
-    let period = subject.period(run);
-    let when = match period.to {
-        Some(_) => how_long(period),
-        None => format!("from {} to the end", format_length(period.from)),
-    };
-
     Some(match subject {
         Subject::Violation(index) => {
             let name = &run.violations[index].invariant;
@@ -111,80 +101,8 @@ fn sentence(subject: Subject, run: &Run) -> Option<String> {
         Subject::KnownIssue(index) => {
             format!("The known issue {} occurred.", run.accepted[index].kind.known()?.name)
         }
-        Subject::Stall(index) => {
-            let stall = &impact.stalls[index];
-            let alike = impact.stalls.iter().filter(|other| {
-                other.kind == stall.kind
-                    && other.partition == stall.partition
-                    && other.period.to.is_none() == period.to.is_none()
-                    && other.period.from.abs_diff(period.from) < SIMULTANEOUS
-            });
-            let mut text = stall_text(&[stall]);
-            // `alike` includes the stall itself.
-            let others = match alike.count() as u64 - 1 {
-                count if count == 0 || !stall.kind.is_node() => String::new(),
-                count => {
-                    format!(", and {} stalled too", pluralize(count, "other node", "other nodes"))
-                }
-            };
-            // The name of a node keeps its case.
-            if !stall.kind.is_node() {
-                text[..1].make_ascii_uppercase();
-            }
-            format!("{text} {when}{others}.")
-        }
-        Subject::Outage(_) => return outages(run),
-        Subject::QuorumOutage(index) => {
-            let outage = &impact.quorum_outages[index];
-            let problem = match (outage.kind, outage.voters.could_elect) {
-                (QuorumKind::ZooKeeper, false) => "ZooKeeper had no quorum",
-                (QuorumKind::ZooKeeper, true) => "The ZooKeeper quorum had no leader",
-                (QuorumKind::KRaft, false) => "The controllers had no quorum",
-                (QuorumKind::KRaft, true) => "The controller quorum had no established leader",
-            };
-            let others = impact.quorum_outages.iter().filter(|other| {
-                other.kind == outage.kind
-                    && *other != outage
-                    && other.period.length(run.end()) >= SIMULTANEOUS
-            });
-            match others.count() as u64 {
-                0 => format!("{problem} {when}."),
-                count => format!(
-                    "{problem} {when}, besides {}.",
-                    pluralize(count, "other leaderless period", "other leaderless periods")
-                ),
-            }
-        }
-        Subject::ControllerOutage(_) => format!("The cluster had no controller {when}."),
-        Subject::Partition(index) => {
-            let outage = &impact.partitions[index];
-            let is_offline = outage.state == report::impact::PartitionState::Offline;
-            let state = if is_offline { "offline" } else { "under min ISR" };
-            format!("Partition {} was {state} {when}.", outage.partition)
-        }
-        Subject::CommitOutage(index) => {
-            let outage = &impact.commit_outages[index];
-            format!("Consumer {} {} {when}.", outage.member, missed_commits(outage))
-        }
-        Subject::LockHandover(index) => {
-            format!("Lock {} changed hands.", impact.lock_handovers[index].path)
-        }
-        Subject::SharedLock(index) => {
-            format!("Lock {} had two holders.", impact.lock_handovers[index].path)
-        }
-        Subject::NodeFailure(index) => {
-            let failure = &impact.node_failures[index];
-            let what = if failure.is_startup { "failed to start" } else { "exited with an error" };
-            let similar = impact.node_failures.iter().filter(|other| {
-                other.is_startup == failure.is_startup && other.has_error(&failure.error)
-            });
-            let nodes = Vec::from_iter(BTreeSet::from_iter(similar.map(|other| &other.node)));
-            format!("{} {what}.", first_names(&nodes, TOPICS_MAX))
-        }
-        Subject::FailedOperation(index) => {
-            let result = if period.to.is_some() { "failed" } else { "did not finish" };
-            format!("Step `{}` {result}.", impact.failed_operations[index].step)
-        }
+        Subject::Incident(IncidentKind::Outage, _) => return outages(run),
+        Subject::Incident(kind, index) => incidents::sentence(&impact.incident(kind, index), run),
         Subject::ExpiredSessions => {
             let count = impact.expired_sessions.len() as u64;
             format!("{} expired.", pluralize(count, "session", "sessions"))

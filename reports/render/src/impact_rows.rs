@@ -3,22 +3,15 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use report::impact::{
-    ACKS_ONE_LOSS, CommitOutage, NodeFailure, PartitionOutage, PartitionState, Stall, StallKind,
-};
+use report::impact::ACKS_ONE_LOSS;
+use report::incident::Incident;
 use report::rule::Rule;
-use report::run::{
-    AllowedMetadataLoss, ClientSummary, InconclusiveKind, Outage, ReaderSummary, Run, Work,
-};
-use report::style::{first_names, format_length, format_seconds, group_digits};
-use report::subject::{NOTABLE, Subject};
+use report::run::{AllowedMetadataLoss, ClientSummary, InconclusiveKind, ReaderSummary, Run};
+use report::style::{format_seconds, group_digits};
 use report::time::Micros;
 
-use crate::incidents::{
-    NAMES_MAX, SIMULTANEOUS, client_outage, distinct, how_long_at_most, lock_handover,
-    missed_commits, names, quorum_outage, stall_text,
-};
-use crate::rows::{Row, how_long};
+use crate::incidents::{Rank, row, share_row};
+use crate::rows::Row;
 
 /// An unacknowledged record up to this age, in µs, is considered to be still in flight.
 const IN_FLIGHT_MICROS: u64 = 1_000_000;
@@ -32,15 +25,6 @@ struct ImpactFact {
     rank: Rank,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
-    /// One of the run's leading subjects.
-    Leading,
-    Lasting,
-    Other,
-    Detail,
-}
-
 /// The impact in chronological order, followed by the totals.
 pub fn impact_rows(run: &Run) -> Vec<Row> {
     main_impact_rows(run, usize::MAX).0
@@ -48,17 +32,8 @@ pub fn impact_rows(run: &Run) -> Vec<Row> {
 
 /// Like [`impact_rows`], but at most `limit` rows have a time. Also returns how many were omitted.
 pub(crate) fn main_impact_rows(run: &Run, limit: usize) -> (Vec<Row>, usize) {
-    let mut facts = ImpactFacts { run, leading: run.leading_subjects(), all: Vec::new() };
-    facts.quorums();
-    facts.node_failures();
-    facts.client_outages();
-    facts.partitions();
-    facts.commits();
-    facts.stalls();
-    facts.operations_and_sessions();
-
     // The index keeps simultaneous facts in the order from cause to effect.
-    let mut all: Vec<_> = facts.all.into_iter().enumerate().collect();
+    let mut all: Vec<_> = facts(run).into_iter().enumerate().collect();
     // Rank and length decide which facts are shown, and time decides their order.
     all.sort_by_key(|(_, fact)| (fact.rank, Reverse(fact.length)));
     let omitted = all.split_off(all.len().min(limit)).len();
@@ -91,231 +66,31 @@ pub(crate) fn main_impact_rows(run: &Run, limit: usize) -> (Vec<Row>, usize) {
     (rows, omitted)
 }
 
-struct ImpactFacts<'r> {
-    run: &'r Run,
-    leading: Vec<Subject>,
-    all: Vec<ImpactFact>,
-}
-
-impl ImpactFacts<'_> {
-    /// Adds a row about these subjects.
-    fn add(&mut self, subjects: &[Subject], rank: Rank, text: String) {
-        assert!(!subjects.is_empty(), "a row takes its time from its subjects");
-        let periods: Vec<_> = subjects.iter().map(|subject| subject.period(self.run)).collect();
-        let at = periods.iter().map(|period| period.from).min().unwrap_or_default();
-        let rank = if subjects.iter().any(|subject| self.leading.contains(subject)) {
-            Rank::Leading
-        } else if rank == Rank::Other && periods.iter().any(|period| period.to.is_none()) {
-            Rank::Lasting
-        } else {
-            rank
-        };
-        let length =
-            periods.iter().map(|period| period.length(self.run.end())).max().unwrap_or_default();
-        self.all.push(ImpactFact { at, length, text, rank });
-    }
-
-    fn quorums(&mut self) {
-        let impact = &self.run.impact;
-        for (index, outage) in impact.quorum_outages.iter().enumerate() {
-            let rank = if outage.voters.could_elect { Rank::Detail } else { Rank::Other };
-            let mut text = quorum_outage(outage);
-            let has_two_quorums = self.run.kafka_version.is_some() && !outage.serves_kafka;
-            if has_two_quorums || !impact.separate_ensembles.is_empty() {
-                text = format!("{}: {text}", first_names(&outage.voters.nodes, NAMES_MAX));
-            }
-            self.add(&[Subject::QuorumOutage(index)], rank, text);
-        }
-        for (index, period) in impact.controller_outages.iter().enumerate() {
-            let text =
-                format!("no controller {}, so no partition could fail over", how_long(*period));
-            self.add(&[Subject::ControllerOutage(index)], Rank::Other, text);
+/// One fact for each group of similar incidents. An incident joins the first group whose first
+/// incident is similar.
+fn facts(run: &Run) -> Vec<ImpactFact> {
+    let mut groups: Vec<Vec<Incident<'_>>> = Vec::new();
+    for incident in run.impact.incidents() {
+        match groups.iter_mut().find(|group| share_row(&group[0], &incident, &run.impact)) {
+            Some(group) => group.push(incident),
+            None => groups.push(vec![incident]),
         }
     }
 
-    fn node_failures(&mut self) {
-        let failures = &self.run.impact.node_failures;
-        for group in groups(failures, are_similar_failures) {
-            let first = &failures[group[0]];
-            let last = failures[group[group.len() - 1]].at;
-            let nodes = names(group.iter().map(|index| failures[*index].node.clone()));
-            let verb = if first.is_startup { "failed to start" } else { "exited" };
-            let times = match group.iter().map(|index| failures[*index].count).sum::<u64>() {
-                count if count == group.len() as u64 && last >= first.at + NOTABLE => {
-                    format!(" (the last at {})", format_length(last))
-                }
-                count if count == group.len() as u64 => String::new(),
-                count => format!(" ({count} times in all)"),
-            };
-            let is_same = group.iter().all(|index| failures[*index].error == first.error);
-            let whose = if is_same { String::new() } else { format!("; {}", first.node) };
-
-            let subjects: Vec<_> = group.into_iter().map(Subject::NodeFailure).collect();
-            let text = format!("{nodes} {verb}{times}{whose}: {}", first.error);
-            self.add(&subjects, Rank::Lasting, text);
+    let leading = run.leading_subjects();
+    let mut facts = Vec::new();
+    for group in groups {
+        let Some((mut rank, text)) = row(&group, run) else { continue };
+        let first = group[0].period;
+        if group.iter().any(|incident| leading.contains(&incident.into())) {
+            rank = Rank::Leading;
+        } else if rank == Rank::Other && first.to.is_none() {
+            rank = Rank::Lasting;
         }
+        let length = group.iter().map(|incident| incident.period.length(run.end())).max();
+        facts.push(ImpactFact { at: first.from, length: length.unwrap_or_default(), text, rank });
     }
-
-    fn client_outages(&mut self) {
-        let run = self.run;
-        let outages = &run.impact.outages;
-        for group in groups(outages, are_similar_client_outages) {
-            let members: Vec<&Outage> = group.iter().map(|index| &outages[*index]).collect();
-            let rank = if members[0].is_rejected {
-                Rank::Lasting
-            } else if members.iter().all(|outage| outage.is_brief()) {
-                Rank::Detail
-            } else {
-                Rank::Other
-            };
-            let subjects: Vec<_> = group.into_iter().map(Subject::Outage).collect();
-            self.add(&subjects, rank, client_outage(&members));
-        }
-    }
-
-    fn partitions(&mut self) {
-        let outages = &self.run.impact.partitions;
-        for group in groups(outages, are_similar_partition_outages) {
-            let members = group.iter().map(|index| &outages[*index]);
-            let (internal, of_users): (Vec<_>, Vec<_>) =
-                members.clone().partition(|outage| outage.partition.starts_with("__"));
-            // Internal partitions are named only if no others are affected.
-            let shown = if of_users.is_empty() { &internal } else { &of_users };
-            let mut partitions = names(shown.iter().map(|outage| outage.partition.clone()));
-            if !of_users.is_empty() && !internal.is_empty() {
-                partitions += &format!(" (and {} internal)", internal.len());
-            }
-
-            let state = match outages[group[0]].state {
-                PartitionState::Offline => "had no working leader",
-                _ => "had fewer in-sync replicas than min.insync.replicas",
-            };
-            let mut periods = members.map(PartitionOutage::period);
-            let length = how_long_at_most(periods.clone());
-            let is_short = periods.all(|period| period.length(self.run.end()) < SIMULTANEOUS);
-            let rank = if of_users.is_empty() || is_short { Rank::Detail } else { Rank::Other };
-
-            let subjects: Vec<_> = group.iter().copied().map(Subject::Partition).collect();
-            self.add(&subjects, rank, format!("{partitions} {state} {length}"));
-        }
-    }
-
-    fn commits(&mut self) {
-        let outages = &self.run.impact.commit_outages;
-        for group in groups(outages, are_similar_commit_outages) {
-            let members = distinct(group.iter().map(|index| outages[*index].member.clone()));
-            let times = match group.len() {
-                count if count == members.len() => String::new(),
-                count => format!(" ({count} times in all)"),
-            };
-            let text = format!(
-                "{} of group {} {} {}{times}",
-                first_names(&members, NAMES_MAX),
-                outages[group[0]].group,
-                missed_commits(&outages[group[0]]),
-                how_long_at_most(group.iter().map(|index| outages[*index].period)),
-            );
-            let subjects: Vec<_> = group.into_iter().map(Subject::CommitOutage).collect();
-            let is_long = subjects.iter().any(|subject| self.run.outlasts_client_outages(*subject));
-            self.add(&subjects, if is_long { Rank::Other } else { Rank::Detail }, text);
-        }
-    }
-
-    fn stalls(&mut self) {
-        let stalls = &self.run.impact.stalls;
-        for group in groups(stalls, are_similar_stalls) {
-            let members: Vec<&Stall> = group.iter().map(|index| &stalls[*index]).collect();
-            let length = how_long_at_most(members.iter().map(|stall| stall.period));
-            let subjects: Vec<_> = group.into_iter().map(Subject::Stall).collect();
-            self.add(&subjects, Rank::Other, format!("{} {length}", stall_text(&members)));
-        }
-    }
-
-    fn operations_and_sessions(&mut self) {
-        let impact = &self.run.impact;
-        for (index, operation) in impact.failed_operations.iter().enumerate() {
-            let result = match &operation.error {
-                Some(error) => format!("failed: {error}"),
-                None => "had not finished by the end".to_owned(),
-            };
-            let text = format!("{} {result}", operation.action);
-            self.add(&[Subject::FailedOperation(index)], Rank::Lasting, text);
-        }
-
-        for (index, handover) in impact.lock_handovers.iter().enumerate() {
-            let subject = if handover.has_two_holders() {
-                Subject::SharedLock(index)
-            } else {
-                Subject::LockHandover(index)
-            };
-            self.add(&[subject], Rank::Other, lock_handover(handover));
-        }
-
-        let sessions = &impact.expired_sessions;
-        for group in groups(sessions, |a, b| b.at - a.at < SIMULTANEOUS) {
-            let nodes = names(group.iter().map(|index| sessions[*index].node.clone()));
-            let noun = if group.len() == 1 { "session" } else { "sessions" };
-            let mut text = format!("the {noun} of {nodes} expired");
-            let last = sessions[group[group.len() - 1]].at;
-            if last >= sessions[group[0]].at + NOTABLE {
-                text += &format!(", the last at {}", format_length(last));
-            }
-            self.all.push(ImpactFact {
-                at: sessions[group[0]].at,
-                length: Duration::ZERO,
-                text,
-                rank: Rank::Other,
-            });
-        }
-    }
-}
-
-fn are_similar_failures(first: &NodeFailure, later: &NodeFailure) -> bool {
-    first.is_startup == later.is_startup
-        && first.has_error(&later.error)
-        && later.at - first.at < SIMULTANEOUS
-}
-
-fn are_similar_client_outages(first: &Outage, later: &Outage) -> bool {
-    // A ZooKeeper client's session and its requests are interrupted together.
-    let has_same_symptom = first.symptom == later.symptom || first.work == Work::ZooKeeper;
-    has_same_symptom
-        && first.work == later.work
-        && first.to.is_none() == later.to.is_none()
-        && first.is_rejected == later.is_rejected
-        && first.longest_stretch.is_some() == later.longest_stretch.is_some()
-        && first.is_closing == later.is_closing
-        && later.from - first.from < SIMULTANEOUS
-}
-
-fn are_similar_partition_outages(first: &PartitionOutage, later: &PartitionOutage) -> bool {
-    first.state == later.state
-        && first.to.is_none() == later.to.is_none()
-        && later.from - first.from < SIMULTANEOUS
-}
-
-fn are_similar_commit_outages(first: &CommitOutage, later: &CommitOutage) -> bool {
-    first.group == later.group && first.period.to.is_none() == later.period.to.is_none()
-}
-
-fn are_similar_stalls(first: &Stall, later: &Stall) -> bool {
-    first.kind == later.kind
-        && first.period.to.is_none() == later.period.to.is_none()
-        && later.period.from - first.period.from < SIMULTANEOUS
-        && (first.kind != StallKind::Replica || first.name == later.name)
-}
-
-/// Groups the indices of items that are sorted by time. An item joins the first group whose first
-/// item is similar.
-fn groups<T>(items: &[T], is_similar: impl Fn(&T, &T) -> bool) -> Vec<Vec<usize>> {
-    let mut groups: Vec<Vec<usize>> = Vec::new();
-    for (index, item) in items.iter().enumerate() {
-        match groups.iter_mut().find(|group| is_similar(&items[group[0]], item)) {
-            Some(group) => group.push(index),
-            None => groups.push(vec![index]),
-        }
-    }
-    groups
+    facts
 }
 
 /// The record accounting of all producers and consumers; `None` if there was nothing to count.

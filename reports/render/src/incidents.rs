@@ -1,25 +1,295 @@
-//! Words each kind of incident.
+//! Words each kind of incident: as a sentence of the headline, and as a row of the impact.
 
 use std::time::Duration;
 
-use report::impact::{CommitOutage, LockHandover, QuorumKind, QuorumOutage, Stall, StallKind};
-use report::run::{Outage, Symptom, Work};
-use report::style::{first_names, format_length};
+use report::impact::{
+    CommitOutage, ExpiredSession, Impact, LockHandover, NodeFailure, PartitionOutage,
+    PartitionState, QuorumKind, QuorumOutage, Stall, StallKind,
+};
+use report::incident::{Incident, IncidentKind};
+use report::run::{Outage, Run, Symptom, Work};
+use report::style::{first_names, format_length, pluralize};
+use report::subject::NOTABLE;
 use report::time::Period;
 
 use crate::rows::{how_long, length_text};
 
-/// Similar facts that start within this time of each other share a row.
+/// Similar incidents that start within this time of each other are reported as one.
 pub(crate) const SIMULTANEOUS: Duration = Duration::from_secs(5);
-pub(crate) const NAMES_MAX: usize = 3;
+const NAMES_MAX: usize = 3;
+
+/// If a report has too many rows, those with the lowest rank are kept.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Rank {
+    /// One of the run's leading subjects.
+    Leading,
+    Lasting,
+    Other,
+    Detail,
+}
+
+/// The headline's sentence about an incident that leads the report.
+pub(crate) fn sentence(incident: &Incident<'_>, run: &Run) -> String {
+    let impact = &run.impact;
+    let Incident { kind, index, period, .. } = *incident;
+    let when = match period.to {
+        Some(_) => how_long(period),
+        None => format!("from {} to the end", format_length(period.from)),
+    };
+
+    match kind {
+        IncidentKind::QuorumOutage => quorum_sentence(&impact.quorum_outages[index], &when, run),
+        IncidentKind::ControllerOutage => format!("The cluster had no controller {when}."),
+        IncidentKind::NodeFailure => {
+            let failure = &impact.node_failures[index];
+            let what = if failure.is_startup { "failed to start" } else { "exited with an error" };
+            let similar = impact.node_failures.iter().filter(|other| are_alike(failure, other));
+            format!("{} {what}.", names(similar.map(|other| other.node.clone())))
+        }
+        IncidentKind::Partition => {
+            let outage = &impact.partitions[index];
+            let is_offline = outage.state == PartitionState::Offline;
+            let state = if is_offline { "offline" } else { "under min ISR" };
+            format!("Partition {} was {state} {when}.", outage.partition)
+        }
+        IncidentKind::CommitOutage => {
+            let outage = &impact.commit_outages[index];
+            format!("Consumer {} {} {when}.", outage.member, missed_commits(outage))
+        }
+        IncidentKind::Stall => stall_sentence(&impact.stalls[index], &when, impact),
+        IncidentKind::FailedOperation => {
+            let result = if period.to.is_some() { "failed" } else { "did not finish" };
+            format!("Step `{}` {result}.", impact.failed_operations[index].step)
+        }
+        IncidentKind::LockHandover => {
+            format!("Lock {} changed hands.", impact.lock_handovers[index].path)
+        }
+        IncidentKind::SharedLock => {
+            format!("Lock {} had two holders.", impact.lock_handovers[index].path)
+        }
+        IncidentKind::Outage | IncidentKind::ExpiredSession => {
+            unreachable!("the headline summarises all the incidents of these kinds together")
+        }
+    }
+}
+
+/// Whether an incident is stated in the row of an earlier one.
+pub(crate) fn share_row(first: &Incident<'_>, later: &Incident<'_>, impact: &Impact) -> bool {
+    if first.kind != later.kind || first.period.to.is_none() != later.period.to.is_none() {
+        return false;
+    }
+    let (a, b) = (first.index, later.index);
+    let has_same_subject = first.subject == later.subject;
+    let is_similar = match first.kind {
+        IncidentKind::CommitOutage => return has_same_subject,
+        IncidentKind::NodeFailure => are_alike(&impact.node_failures[a], &impact.node_failures[b]),
+        IncidentKind::Outage => are_similar_outages(&impact.outages[a], &impact.outages[b]),
+        IncidentKind::Partition => impact.partitions[a].state == impact.partitions[b].state,
+        IncidentKind::Stall => {
+            let kind = impact.stalls[a].kind;
+            kind == impact.stalls[b].kind && (kind != StallKind::Replica || has_same_subject)
+        }
+        IncidentKind::ExpiredSession => true,
+        _ => false,
+    };
+    is_similar && later.period.from < first.period.from + SIMULTANEOUS
+}
+
+/// The rank and text of the row that incidents share; `None` if another row states them.
+pub(crate) fn row(group: &[Incident<'_>], run: &Run) -> Option<(Rank, String)> {
+    let impact = &run.impact;
+    let Incident { kind, index, .. } = group[0];
+    let length = how_long_at_most(group.iter().map(|incident| incident.period));
+
+    Some(match kind {
+        IncidentKind::QuorumOutage => {
+            let outage = &impact.quorum_outages[index];
+            let mut text = quorum_outage(outage);
+            let has_two_quorums = run.kafka_version.is_some() && !outage.serves_kafka;
+            if has_two_quorums || !impact.separate_ensembles.is_empty() {
+                text = format!("{}: {text}", first_names(&outage.voters.nodes, NAMES_MAX));
+            }
+            (if outage.voters.could_elect { Rank::Detail } else { Rank::Other }, text)
+        }
+        IncidentKind::ControllerOutage => {
+            (Rank::Other, format!("no controller {length}, so no partition could fail over"))
+        }
+        IncidentKind::NodeFailure => {
+            (Rank::Lasting, node_failures(&details(group, &impact.node_failures)))
+        }
+        IncidentKind::Outage => {
+            let outages = details(group, &impact.outages);
+            let rank = if outages[0].is_rejected {
+                Rank::Lasting
+            } else if outages.iter().all(|outage| outage.is_brief()) {
+                Rank::Detail
+            } else {
+                Rank::Other
+            };
+            (rank, client_outage(&outages, &length))
+        }
+        IncidentKind::Partition => partitions(&details(group, &impact.partitions), &length, run),
+        IncidentKind::CommitOutage => {
+            let is_long = group.iter().any(|outage| run.outlasts_client_outages(outage.period));
+            let text = commit_outages(&details(group, &impact.commit_outages), &length);
+            (if is_long { Rank::Other } else { Rank::Detail }, text)
+        }
+        IncidentKind::Stall => {
+            (Rank::Other, format!("{} {length}", stall_text(&details(group, &impact.stalls))))
+        }
+        IncidentKind::FailedOperation => {
+            let operation = &impact.failed_operations[index];
+            let result = match &operation.error {
+                Some(error) => format!("failed: {error}"),
+                None => "had not finished by the end".to_owned(),
+            };
+            (Rank::Lasting, format!("{} {result}", operation.action))
+        }
+        IncidentKind::LockHandover if impact.lock_handovers[index].has_two_holders() => {
+            return None;
+        }
+        IncidentKind::LockHandover => {
+            let LockHandover { path, holder, successor, period, .. } =
+                &impact.lock_handovers[index];
+            let after = length_text(period.length(run.end()));
+            (Rank::Other, format!("lock {path} passed from {holder} to {successor} after {after}"))
+        }
+        IncidentKind::SharedLock => {
+            let LockHandover { path, holder, successor, .. } = &impact.lock_handovers[index];
+            let text = format!("{successor} acquired lock {path} while {holder} relied on it");
+            (Rank::Other, format!("{text}: BOTH held it {length}"))
+        }
+        IncidentKind::ExpiredSession => {
+            (Rank::Other, expired_sessions(&details(group, &impact.expired_sessions)))
+        }
+    })
+}
+
+/// The entries of their kind's `list` that the incidents stand for.
+fn details<'l, T>(incidents: &[Incident<'_>], list: &'l [T]) -> Vec<&'l T> {
+    incidents.iter().map(|incident| &list[incident.index]).collect()
+}
+
+fn are_alike(failure: &NodeFailure, other: &NodeFailure) -> bool {
+    failure.is_startup == other.is_startup && failure.has_error(&other.error)
+}
+
+fn are_similar_outages(first: &Outage, later: &Outage) -> bool {
+    // A ZooKeeper client's session and its requests are interrupted together.
+    let has_same_symptom = first.symptom == later.symptom || first.work == Work::ZooKeeper;
+    has_same_symptom
+        && first.work == later.work
+        && first.is_rejected == later.is_rejected
+        && first.longest_stretch.is_some() == later.longest_stretch.is_some()
+        && first.is_closing == later.is_closing
+}
+
+fn quorum_sentence(outage: &QuorumOutage, when: &str, run: &Run) -> String {
+    let problem = match (outage.kind, outage.voters.could_elect) {
+        (QuorumKind::ZooKeeper, false) => "ZooKeeper had no quorum",
+        (QuorumKind::ZooKeeper, true) => "The ZooKeeper quorum had no leader",
+        (QuorumKind::KRaft, false) => "The controllers had no quorum",
+        (QuorumKind::KRaft, true) => "The controller quorum had no established leader",
+    };
+    let others = run.impact.quorum_outages.iter().filter(|other| {
+        other.kind == outage.kind
+            && *other != outage
+            && other.period.length(run.end()) >= SIMULTANEOUS
+    });
+    match others.count() as u64 {
+        0 => format!("{problem} {when}."),
+        count => format!(
+            "{problem} {when}, besides {}.",
+            pluralize(count, "other leaderless period", "other leaderless periods")
+        ),
+    }
+}
+
+fn stall_sentence(stall: &Stall, when: &str, impact: &Impact) -> String {
+    let mut text = stall_text(&[stall]);
+    // The name of a node keeps its case.
+    if !stall.kind.is_node() {
+        text[..1].make_ascii_uppercase();
+        return format!("{text} {when}.");
+    }
+
+    let alike = impact.stalls.iter().filter(|other| {
+        other.kind == stall.kind
+            && other.partition == stall.partition
+            && other.period.to.is_none() == stall.period.to.is_none()
+            && other.period.from.abs_diff(stall.period.from) < SIMULTANEOUS
+    });
+    // `alike` includes the stall itself.
+    match alike.count() as u64 - 1 {
+        0 => format!("{text} {when}."),
+        count => {
+            let others = pluralize(count, "other node", "other nodes");
+            format!("{text} {when}, and {others} stalled too.")
+        }
+    }
+}
+
+fn node_failures(failures: &[&NodeFailure]) -> String {
+    let (first, last) = (failures[0], failures[failures.len() - 1]);
+    let nodes = names(failures.iter().map(|failure| failure.node.clone()));
+    let verb = if first.is_startup { "failed to start" } else { "exited" };
+    let times = match failures.iter().map(|failure| failure.count).sum::<u64>() {
+        count if count != failures.len() as u64 => format!(" ({count} times in all)"),
+        _ if last.at >= first.at + NOTABLE => format!(" (the last at {})", format_length(last.at)),
+        _ => String::new(),
+    };
+    let is_same = failures.iter().all(|failure| failure.error == first.error);
+    let whose = if is_same { String::new() } else { format!("; {}", first.node) };
+    format!("{nodes} {verb}{times}{whose}: {}", first.error)
+}
+
+fn partitions(outages: &[&PartitionOutage], length: &str, run: &Run) -> (Rank, String) {
+    let all = outages.iter().map(|outage| outage.partition.clone());
+    let (internal, of_users): (Vec<_>, Vec<_>) = all.partition(|name| name.starts_with("__"));
+    let is_short = outages.iter().all(|outage| outage.period().length(run.end()) < SIMULTANEOUS);
+    let rank = if of_users.is_empty() || is_short { Rank::Detail } else { Rank::Other };
+
+    // Internal partitions are named only if no others are affected.
+    let partitions = match internal.len() {
+        _ if of_users.is_empty() => names(internal.into_iter()),
+        0 => names(of_users.into_iter()),
+        count => format!("{} (and {count} internal)", names(of_users.into_iter())),
+    };
+    let state = match outages[0].state {
+        PartitionState::Offline => "had no working leader",
+        _ => "had fewer in-sync replicas than min.insync.replicas",
+    };
+    (rank, format!("{partitions} {state} {length}"))
+}
+
+fn commit_outages(outages: &[&CommitOutage], length: &str) -> String {
+    let members = distinct(outages.iter().map(|outage| outage.member.clone()));
+    let times = match outages.len() {
+        count if count == members.len() => String::new(),
+        count => format!(" ({count} times in all)"),
+    };
+    let (who, what) = (first_names(&members, NAMES_MAX), missed_commits(outages[0]));
+    format!("{who} of group {} {what} {length}{times}", outages[0].group)
+}
+
+fn expired_sessions(sessions: &[&ExpiredSession]) -> String {
+    let nodes = names(sessions.iter().map(|session| session.node.clone()));
+    let noun = if sessions.len() == 1 { "session" } else { "sessions" };
+    let mut text = format!("the {noun} of {nodes} expired");
+    let last = sessions[sessions.len() - 1].at;
+    if last >= sessions[0].at + NOTABLE {
+        text += &format!(", the last at {}", format_length(last));
+    }
+    text
+}
 
 /// A period starts only when a commit is due, and ends when the member rejoins, even without one.
-pub(crate) fn missed_commits(outage: &CommitOutage) -> &'static str {
+fn missed_commits(outage: &CommitOutage) -> &'static str {
     if outage.period.to.is_some() { "had overdue offset commits" } else { "committed no offsets" }
 }
 
 /// Describes stalls of one kind, without their length.
-pub(crate) fn stall_text(stalls: &[&Stall]) -> String {
+fn stall_text(stalls: &[&Stall]) -> String {
     let who = names(stalls.iter().map(|stall| stall.name.clone()));
     let was = if stalls.iter().all(|stall| stall.name == stalls[0].name) { "was" } else { "were" };
     match stalls[0].kind {
@@ -43,7 +313,7 @@ pub(crate) fn stall_text(stalls: &[&Stall]) -> String {
     }
 }
 
-pub(crate) fn distinct(all: impl Iterator<Item = String>) -> Vec<String> {
+fn distinct(all: impl Iterator<Item = String>) -> Vec<String> {
     let mut found = Vec::new();
     for name in all {
         if !found.contains(&name) {
@@ -53,18 +323,18 @@ pub(crate) fn distinct(all: impl Iterator<Item = String>) -> Vec<String> {
     found
 }
 
-pub(crate) fn names(all: impl Iterator<Item = String>) -> String {
+fn names(all: impl Iterator<Item = String>) -> String {
     let mut names = distinct(all);
     names.sort();
     first_names(&names, NAMES_MAX)
 }
 
 /// `for 9 s`, `for up to 9 s` or `until the end`.
-pub(crate) fn how_long_at_most(periods: impl Iterator<Item = Period>) -> String {
+fn how_long_at_most(periods: impl Iterator<Item = Period>) -> String {
     let mut lengths = Vec::new();
     for period in periods {
         let Some(to) = period.to else { return "until the end".to_owned() };
-        lengths.push(to - period.from);
+        lengths.push(period.length(to));
     }
     let longest = length_text(lengths.iter().copied().max().unwrap_or_default());
     let is_uniform = lengths.iter().all(|length| length_text(*length) == longest);
@@ -109,7 +379,7 @@ pub fn quorum_outage(outage: &QuorumOutage) -> String {
 }
 
 /// Describes similar outages that start at about the same time.
-pub(crate) fn client_outage(outages: &[&Outage]) -> String {
+fn client_outage(outages: &[&Outage], length: &str) -> String {
     let first = outages[0];
     let victims = distinct(outages.iter().map(|outage| outage.victim()));
     let who = match (victims.len(), first.work) {
@@ -144,7 +414,6 @@ pub(crate) fn client_outage(outages: &[&Outage]) -> String {
         _ => format!("stalled{place}"),
     };
 
-    let length = how_long_at_most(outages.iter().map(|outage| outage.period()));
     let errors = distinct(outages.iter().flat_map(|outage| outage.errors.iter().cloned()));
     let mut text = format!("{who} {what} {length}");
     let stretches: Option<Vec<_>> = outages.iter().map(|outage| outage.longest_stretch).collect();
@@ -161,15 +430,4 @@ pub(crate) fn client_outage(outages: &[&Outage]) -> String {
         text += ": NOT EXPECTED";
     }
     text
-}
-
-pub(crate) fn lock_handover(handover: &LockHandover) -> String {
-    let LockHandover { path, holder, successor, period, released_at } = handover;
-    let acquired_at = period.to.unwrap_or(period.from);
-    if !handover.has_two_holders() {
-        let length = length_text(acquired_at - period.from);
-        return format!("lock {path} passed from {holder} to {successor} after {length}");
-    }
-    let overlap = how_long(Period { from: acquired_at, to: *released_at });
-    format!("{successor} acquired lock {path} while {holder} relied on it: BOTH held it {overlap}")
 }

@@ -10,7 +10,8 @@ use crate::outage::Outage;
 use crate::style::first_names;
 use crate::time::{Period, optional_seconds, seconds};
 
-/// The impact of one run. Times are simulated time since its start.
+/// The impact of one run. Times are simulated time since its start. [`Self::incidents`] presents
+/// everything that has a time as one list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Impact {

@@ -24,6 +24,8 @@ pub mod failure_id;
 pub mod finding_code;
 #[warn(missing_docs)]
 pub mod impact;
+#[warn(missing_docs)]
+pub mod incident;
 pub mod inspect;
 #[warn(missing_docs)]
 pub mod known;

@@ -1,10 +1,13 @@
 //! Finds the subjects that a report explains, and measures a subject in another run.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::impact::{LockHandover, PartitionOutage, QuorumOutage, Stall, StallKind};
+use crate::impact::QuorumOutage;
+use crate::incident::{Incident, IncidentKind, IncidentSubject, moment};
 use crate::rule::Rule;
-use crate::run::{Outage, Run, Symptom, Violation};
+use crate::run::{Outage, Run, Violation};
 use crate::style::format_length;
 use crate::subject::{Amount, NOTABLE, Subject};
 use crate::time::Period;
@@ -12,17 +15,43 @@ use crate::time::Period;
 /// A report that explained more subjects would not fit a screen.
 const LEADING_MAX: usize = 3;
 
+/// The kinds whose incidents have a fixed place in [`Run::leading_subjects`]. The others mostly
+/// follow from these, so they lead only if these do not cover them.
+const RANKED_KINDS: [IncidentKind; 8] = [
+    IncidentKind::SharedLock,
+    IncidentKind::Outage,
+    IncidentKind::QuorumOutage,
+    IncidentKind::NodeFailure,
+    IncidentKind::LockHandover,
+    IncidentKind::CommitOutage,
+    IncidentKind::ExpiredSession,
+    IncidentKind::ControllerOutage,
+];
+
 impl Subject {
     /// A noun phrase that identifies the subject in `run`. It has a time if there are similar ones.
     pub fn noun(self, run: &Run) -> String {
-        self.kind(run) + &self.qualifier(run)
+        let noun = match self {
+            Self::Violation(index) => format!("{} failure", run.violations[index].invariant),
+            Self::KnownIssue(_) => "known issue".to_owned(),
+            Self::Incident(kind, index) => run.impact.incident(kind, index).noun,
+            Self::ExpiredSessions => "expired sessions".to_owned(),
+            Self::SeparateEnsembles => "extra ensembles".to_owned(),
+            Self::LostRecords => "lost records".to_owned(),
+            Self::SkippedRecords => "skipped records".to_owned(),
+            Self::DuplicatedRecords => "duplicates".to_owned(),
+            Self::RedeliveredRecords => "redelivered records".to_owned(),
+        };
+        noun + &self.qualifier(run)
     }
 
     /// Like [`Self::noun`], for what is left in a re-run. An election may be all that is left of a
     /// quorum loss.
     pub fn noun_in_rerun(self, run: &Run) -> String {
         match self {
-            Self::QuorumOutage(_) => format!("leaderless period{}", self.qualifier(run)),
+            Self::Incident(IncidentKind::QuorumOutage, _) => {
+                format!("leaderless period{}", self.qualifier(run))
+            }
             _ => self.noun(run),
         }
     }
@@ -30,7 +59,7 @@ impl Subject {
     /// The time of the subject, if that is needed to tell it from similar ones.
     fn qualifier(self, run: &Run) -> String {
         let period = self.period(run);
-        let is_unique = if let Self::NodeFailure(index) = self {
+        let is_unique = if let Self::Incident(IncidentKind::NodeFailure, index) = self {
             let failures = &run.impact.node_failures;
             failures.iter().filter(|other| other.node == failures[index].node).count() == 1
         } else {
@@ -54,65 +83,19 @@ impl Subject {
         }
     }
 
-    fn kind(self, run: &Run) -> String {
-        let impact = &run.impact;
-        match self {
-            Self::Violation(index) => format!("{} failure", run.violations[index].invariant),
-            Self::Outage(index) if impact.outages[index].symptom == Symptom::NoMemberReads => {
-                format!("outage of {}", impact.outages[index].victim())
-            }
-            Self::Outage(index) => format!("outage of {}", impact.outages[index].client),
-            Self::QuorumOutage(index) if impact.quorum_outages[index].voters.could_elect => {
-                "leaderless period".to_owned()
-            }
-            Self::QuorumOutage(_) => "quorum loss".to_owned(),
-            Self::ControllerOutage(_) => "controller outage".to_owned(),
-            Self::Partition(index) => format!("outage of {}", impact.partitions[index].partition),
-            Self::CommitOutage(_) => "commit outage".to_owned(),
-            Self::LockHandover(_) => "lock handover".to_owned(),
-            Self::SharedLock(_) => "second lock holder".to_owned(),
-            Self::NodeFailure(index) => {
-                format!("exit of {}", impact.node_failures[index].node)
-            }
-            Self::FailedOperation(index) => {
-                format!("failure of step `{}`", impact.failed_operations[index].step)
-            }
-            Self::KnownIssue(_) => "known issue".to_owned(),
-            Self::Stall(index) => stall_noun(&impact.stalls[index]),
-            Self::ExpiredSessions => "expired sessions".to_owned(),
-            Self::SeparateEnsembles => "extra ensembles".to_owned(),
-            Self::LostRecords => "lost records".to_owned(),
-            Self::SkippedRecords => "skipped records".to_owned(),
-            Self::DuplicatedRecords => "duplicates".to_owned(),
-            Self::RedeliveredRecords => "redelivered records".to_owned(),
-        }
+    /// The incident that the subject refers to, if it is neither a violation nor a total.
+    pub fn incident(self, run: &Run) -> Option<Incident<'_>> {
+        let Self::Incident(kind, index) = self else { return None };
+        Some(run.impact.incident(kind, index))
     }
 
     /// When the subject occurs in `run`. Totals, such as the lost records, cover the whole run.
     pub fn period(self, run: &Run) -> Period {
-        let impact = &run.impact;
         match self {
             Self::Violation(index) => moment(run.violations[index].at),
             Self::KnownIssue(index) => moment(run.accepted[index].at),
-            Self::Stall(index) => impact.stalls[index].period,
-            Self::Outage(index) => impact.outages[index].period(),
-            Self::QuorumOutage(index) => impact.quorum_outages[index].period,
-            Self::ControllerOutage(index) => impact.controller_outages[index],
-            Self::Partition(index) => impact.partitions[index].period(),
-            Self::CommitOutage(index) => impact.commit_outages[index].period,
-            Self::LockHandover(index) => impact.lock_handovers[index].period,
-            Self::SharedLock(index) => {
-                let LockHandover { period, released_at, .. } = impact.lock_handovers[index];
-                Period { from: period.to.unwrap_or(period.from), to: released_at }
-            }
-            Self::NodeFailure(index) => moment(impact.node_failures[index].at),
-            Self::FailedOperation(index) => impact.failed_operations[index].period,
-            Self::ExpiredSessions
-            | Self::SeparateEnsembles
-            | Self::LostRecords
-            | Self::SkippedRecords
-            | Self::DuplicatedRecords
-            | Self::RedeliveredRecords => Period { from: Duration::ZERO, to: None },
+            Self::Incident(kind, index) => run.impact.incident(kind, index).period,
+            _ => Period { from: Duration::ZERO, to: None },
         }
     }
 
@@ -127,62 +110,9 @@ impl Subject {
     }
 
     fn similar_periods(self, run: &Run, other: &Run) -> Option<Vec<Period>> {
-        let (original, impact) = (&run.impact, &other.impact);
-        Some(match self {
-            Self::Outage(index) => impact
-                .outages
-                .iter()
-                .filter(|outage| has_same_victim(outage, &original.outages[index]))
-                .map(Outage::period)
-                .collect(),
-            Self::QuorumOutage(index) => {
-                let kind = original.quorum_outages[index].kind;
-                impact
-                    .quorum_outages
-                    .iter()
-                    .filter(|outage| outage.kind == kind)
-                    .map(|outage| outage.period)
-                    .collect()
-            }
-            Self::ControllerOutage(_) => impact.controller_outages.clone(),
-            Self::Stall(index) => {
-                let Stall { kind, name, .. } = &original.stalls[index];
-                impact
-                    .stalls
-                    .iter()
-                    .filter(|stall| stall.kind == *kind && stall.name == *name)
-                    .map(|stall| stall.period)
-                    .collect()
-            }
-            Self::Partition(index) => {
-                let name = &original.partitions[index].partition;
-                impact
-                    .partitions
-                    .iter()
-                    .filter(|outage| outage.partition == *name)
-                    .map(PartitionOutage::period)
-                    .collect()
-            }
-            Self::CommitOutage(index) => {
-                let group = &original.commit_outages[index].group;
-                impact
-                    .commit_outages
-                    .iter()
-                    .filter(|outage| outage.group == *group)
-                    .map(|outage| outage.period)
-                    .collect()
-            }
-            Self::LockHandover(index) => {
-                let path = &original.lock_handovers[index].path;
-                impact
-                    .lock_handovers
-                    .iter()
-                    .filter(|lock| lock.path == *path)
-                    .map(|lock| lock.period)
-                    .collect()
-            }
-            _ => return None,
-        })
+        let incident = self.incident(run).filter(|incident| incident.count.is_none())?;
+        let recurrences = run.impact.recurrences(&incident, &other.impact);
+        Some(recurrences.iter().map(|again| again.period).collect())
     }
 
     /// The time in all of `other` that periods like this subject of `run` cover. Returns `None` for
@@ -208,19 +138,8 @@ impl Subject {
                     .chain(&other.accepted)
                     .any(|other| is_same_failure(other, original)),
             ),
-            Self::NodeFailure(index) => {
-                let original = &run.impact.node_failures[index];
-                let similar = impact.node_failures.iter().filter(|other| {
-                    other.node == original.node && original.has_error(&other.error)
-                });
-                similar.map(|failure| failure.count).sum()
-            }
-            Self::FailedOperation(index) => {
-                let step = &run.impact.failed_operations[index].step;
-                impact.failed_operations.iter().filter(|other| other.step == *step).count() as u64
-            }
-            Self::SharedLock(_) => {
-                impact.lock_handovers.iter().filter(|lock| lock.has_two_holders()).count() as u64
+            _ if let Some(incident) = self.incident(run) => {
+                run.impact.recurrences(&incident, impact).iter().flat_map(|again| again.count).sum()
             }
             Self::ExpiredSessions => impact.expired_sessions.len() as u64,
             Self::SeparateEnsembles => impact.separate_ensembles.len().saturating_sub(1) as u64,
@@ -228,25 +147,8 @@ impl Subject {
             Self::SkippedRecords => impact.skipped,
             Self::DuplicatedRecords => impact.duplicated,
             Self::RedeliveredRecords => impact.redelivered,
-            _ => unreachable!("the other subjects are periods"),
+            _ => unreachable!("the other subjects are violations and incidents"),
         })
-    }
-}
-
-fn moment(at: Duration) -> Period {
-    Period { from: at, to: Some(at) }
-}
-
-fn stall_noun(Stall { kind, name, .. }: &Stall) -> String {
-    match kind {
-        StallKind::Startup => format!("long startup of {name}"),
-        StallKind::QuorumMember | StallKind::Broker => format!("stall of {name}"),
-        StallKind::Shutdown => format!("long shutdown of {name}"),
-        StallKind::Replica => format!("stall of {name}'s replica"),
-        StallKind::Reassignment => "long reassignment".to_owned(),
-        StallKind::Deletion => "long deletion".to_owned(),
-        StallKind::Roll => format!("stall of `{name}`"),
-        StallKind::Migration | StallKind::DualWrite => "stall of the migration".to_owned(),
     }
 }
 
@@ -263,14 +165,6 @@ fn covered_time(mut periods: Vec<Period>, end: Duration) -> Duration {
     covered
 }
 
-/// Another run may assign a partition to another member, so a group counts as one victim.
-fn has_same_victim(outage: &Outage, other: &Outage) -> bool {
-    if outage.group.is_some() {
-        return outage.group == other.group && outage.topic == other.topic;
-    }
-    outage.client == other.client
-}
-
 /// An invariant that is violated in another way has not been fixed, but all expectations share one
 /// name.
 fn is_same_failure(violation: &Violation, other: &Violation) -> bool {
@@ -284,16 +178,13 @@ impl Run {
     /// leads only if there is no other.
     pub fn leading_subjects(&self) -> Vec<Subject> {
         let impact = &self.impact;
-        let quorum = (0..impact.quorum_outages.len())
-            .filter(|index| self.is_notable(&impact.quorum_outages[*index]));
-        let commits = self.longest((0..impact.commit_outages.len()).map(Subject::CommitOutage));
-        let shared_lock = impact.lock_handovers.iter().position(LockHandover::has_two_holders);
-        let handover = match shared_lock {
-            Some(_) => None,
-            None => self.longest((0..impact.lock_handovers.len()).map(Subject::LockHandover)),
-        };
-        let quorum = self.longest(quorum.map(Subject::QuorumOutage));
-        let outage = self.leading_outage();
+        let quorum = impact
+            .incidents_of(IncidentKind::QuorumOutage)
+            .filter(|outage| self.is_notable(&impact.quorum_outages[outage.index]));
+        let shared_lock = self.first(IncidentKind::SharedLock);
+        let handover = self.longest(impact.incidents_of(IncidentKind::LockHandover));
+        let commits = self.longest(impact.incidents_of(IncidentKind::CommitOutage));
+        let outage = self.leading_outage().filter(|index| !self.is_minor(&impact.outages[*index]));
         let known_issue =
             self.accepted.iter().position(|violation| violation.kind.known().is_some());
 
@@ -301,30 +192,31 @@ impl Run {
             self.leading_violation().or(known_issue.map(Subject::KnownIssue)),
             self.if_present(Subject::LostRecords),
             self.if_present(Subject::SeparateEnsembles),
-            shared_lock.map(Subject::SharedLock),
+            shared_lock,
             self.if_present(Subject::SkippedRecords),
-            outage.filter(|index| !self.is_minor(&impact.outages[*index])).map(Subject::Outage),
-            quorum,
-            impact.node_failures.first().map(|_| Subject::NodeFailure(0)),
+            outage.map(|index| Subject::Incident(IncidentKind::Outage, index)),
+            self.longest(quorum),
+            self.first(IncidentKind::NodeFailure),
             self.if_present(Subject::DuplicatedRecords),
-            handover,
-            commits.filter(|subject| self.outlasts_client_outages(*subject)),
+            handover.filter(|_| shared_lock.is_none()),
+            commits.filter(|subject| self.outlasts_client_outages(subject.period(self))),
         ];
         let mut subjects = Vec::from_iter(worst.into_iter().flatten());
 
-        // These mostly follow from the subjects above, so they lead only if those do not cover
-        // them.
-        let (nodes, operations): (Vec<_>, Vec<_>) =
-            (0..impact.stalls.len()).partition(|index| impact.stalls[*index].kind.is_node());
-        let others: [Vec<Subject>; 4] = [
-            nodes.into_iter().map(Subject::Stall).collect(),
-            self.user_partition_outages(),
-            operations.into_iter().map(Subject::Stall).collect(),
-            (0..impact.failed_operations.len()).map(Subject::FailedOperation).collect(),
-        ];
-        for mut candidates in others {
-            candidates.retain(|candidate| self.is_independent(*candidate, &subjects));
-            subjects.extend(self.longest(candidates.into_iter()));
+        let mut others: BTreeMap<_, Vec<Incident<'_>>> = BTreeMap::new();
+        for incident in impact.incidents() {
+            let is_internal = matches!(incident.subject, IncidentSubject::Partition(name) if name.starts_with("__"));
+            if !RANKED_KINDS.contains(&incident.kind) && !is_internal {
+                // What happens to a node may explain the rest, so it comes first.
+                let is_node = matches!(incident.subject, IncidentSubject::Node(_));
+                others.entry((!is_node, incident.kind)).or_default().push(incident);
+            }
+        }
+        for mut candidates in others.into_values() {
+            let leading = subjects.iter().filter_map(|subject| subject.periods_in(self, self));
+            let leading = Vec::from_iter(leading.flatten());
+            candidates.retain(|candidate| self.is_independent(candidate, &leading));
+            subjects.extend(self.longest(candidates));
         }
 
         if subjects.is_empty() {
@@ -348,39 +240,26 @@ impl Run {
         outage.is_brief() && !outage.is_rejected
     }
 
-    /// Whether a subject starts well before, or lasts well beyond, the client outages and the
+    /// Whether an incident starts well before, or lasts well beyond, the client outages and the
     /// leading periods that it meets.
-    fn is_independent(&self, subject: Subject, leading: &[Subject]) -> bool {
-        if let Subject::Stall(index) = subject
-            && self
-                .impact
-                .node_failures
-                .iter()
-                .any(|failure| failure.node == self.impact.stalls[index].name)
-        {
+    fn is_independent(&self, incident: &Incident<'_>, leading: &[Period]) -> bool {
+        let Incident { subject, period, .. } = *incident;
+        let mut failures = self.impact.node_failures.iter();
+        if failures.any(|failure| subject == IncidentSubject::Node(&failure.node)) {
             return false;
         }
 
-        let period = subject.period(self);
         let widened = Period { from: period.from.saturating_sub(NOTABLE), ..period };
-        let is_partition = matches!(subject, Subject::Partition(_));
-        let is_node_stall =
-            matches!(subject, Subject::Stall(index) if self.impact.stalls[index].kind.is_node());
+        let is_partition = matches!(subject, IncidentSubject::Partition(_));
+        let is_node = matches!(subject, IncidentSubject::Node(_));
         let outages =
             self.impact.outages.iter().filter(|outage| is_partition || !self.is_minor(outage));
-        let periods = leading.iter().filter_map(|other| other.periods_in(self, self)).flatten();
 
-        periods.chain(outages.map(Outage::period)).all(|other| {
-            let starts_well_before = is_node_stall && period.from + 10 * NOTABLE < other.from;
+        leading.iter().copied().chain(outages.map(Outage::period)).all(|other| {
+            let starts_well_before = is_node && period.from + 10 * NOTABLE < other.from;
             let lasts_well_beyond = period.length(self.end()) > 2 * other.length(self.end());
             !other.overlaps(widened) || starts_well_before || lasts_well_beyond
         })
-    }
-
-    fn user_partition_outages(&self) -> Vec<Subject> {
-        let outages = self.impact.partitions.iter().enumerate();
-        let of_users = outages.filter(|(_, outage)| !outage.partition.starts_with("__"));
-        of_users.map(|(index, _)| Subject::Partition(index)).collect()
     }
 
     /// The first of [`Self::leading_subjects`].
@@ -388,9 +267,8 @@ impl Run {
         self.leading_subjects().first().copied()
     }
 
-    /// Whether a subject lasts well beyond the client outages that it overlaps.
-    pub fn outlasts_client_outages(&self, subject: Subject) -> bool {
-        let period = subject.period(self);
+    /// Whether a period lasts well beyond the client outages that it overlaps.
+    pub fn outlasts_client_outages(&self, period: Period) -> bool {
         let outages = self.impact.outages.iter().map(Outage::period);
         let overlapping = outages.filter(|outage| outage.overlaps(period));
         let longest = overlapping.map(|outage| outage.length(self.end())).max();
@@ -401,12 +279,16 @@ impl Run {
         if subject.amount_in(self, self).is_zero() { None } else { Some(subject) }
     }
 
-    fn longest(&self, subjects: impl DoubleEndedIterator<Item = Subject>) -> Option<Subject> {
-        // Of equally long subjects, the first is chosen.
-        subjects.rev().max_by_key(|subject| {
-            let period = subject.period(self);
-            (period.to.is_none(), period.length(self.end()))
-        })
+    fn first(&self, kind: IncidentKind) -> Option<Subject> {
+        self.impact.incidents_of(kind).next().as_ref().map(Subject::from)
+    }
+
+    fn longest<'a>(&self, incidents: impl IntoIterator<Item = Incident<'a>>) -> Option<Subject> {
+        // Unlike `max_by_key`, this chooses the first of equally long incidents.
+        let longest = incidents.into_iter().min_by_key(|Incident { period, .. }| {
+            Reverse((period.to.is_none(), period.length(self.end())))
+        });
+        longest.as_ref().map(Subject::from)
     }
 
     fn leading_violation(&self) -> Option<Subject> {
@@ -438,13 +320,12 @@ impl Run {
             return Some(Subject::ExpiredSessions);
         }
         if let Some(index) = self.leading_outage() {
-            return Some(Subject::Outage(index));
+            return Some(Subject::Incident(IncidentKind::Outage, index));
         }
         if self.impact.redelivered > 0 {
             return Some(Subject::RedeliveredRecords);
         }
-        let controller = (0..self.impact.controller_outages.len()).map(Subject::ControllerOutage);
-        let elections = (0..self.impact.quorum_outages.len()).map(Subject::QuorumOutage);
-        self.longest(controller).or_else(|| self.longest(elections))
+        self.longest(self.impact.incidents_of(IncidentKind::ControllerOutage))
+            .or_else(|| self.longest(self.impact.incidents_of(IncidentKind::QuorumOutage)))
     }
 }

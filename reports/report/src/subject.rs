@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
+use crate::incident::{Incident, IncidentKind};
 use crate::style::{format_length, group_digits};
 use crate::time::seconds;
 
@@ -16,26 +17,6 @@ pub enum Subject {
     Violation(usize),
     /// One of [`Run::accepted`](crate::run::Run::accepted).
     KnownIssue(usize),
-    /// One of [`Impact::outages`](crate::impact::Impact::outages).
-    Outage(usize),
-    /// One of [`Impact::quorum_outages`](crate::impact::Impact::quorum_outages).
-    QuorumOutage(usize),
-    /// One of [`Impact::controller_outages`](crate::impact::Impact::controller_outages).
-    ControllerOutage(usize),
-    /// One of [`Impact::partitions`](crate::impact::Impact::partitions).
-    Partition(usize),
-    /// One of [`Impact::commit_outages`](crate::impact::Impact::commit_outages).
-    CommitOutage(usize),
-    /// One of [`Impact::lock_handovers`](crate::impact::Impact::lock_handovers).
-    LockHandover(usize),
-    /// A handover during which both clients held the lock.
-    SharedLock(usize),
-    /// One of [`Impact::node_failures`](crate::impact::Impact::node_failures).
-    NodeFailure(usize),
-    /// One of [`Impact::failed_operations`](crate::impact::Impact::failed_operations).
-    FailedOperation(usize),
-    /// One of [`Impact::stalls`](crate::impact::Impact::stalls).
-    Stall(usize),
     /// All of [`Impact::expired_sessions`](crate::impact::Impact::expired_sessions).
     ExpiredSessions,
     /// [`Impact::separate_ensembles`](crate::impact::Impact::separate_ensembles).
@@ -48,6 +29,24 @@ pub enum Subject {
     DuplicatedRecords,
     /// [`Impact::redelivered`](crate::impact::Impact::redelivered).
     RedeliveredRecords,
+    /// One of [`Impact::incidents`](crate::impact::Impact::incidents), by its kind and index.
+    #[serde(untagged, serialize_with = "index_by_kind")]
+    Incident(IncidentKind, usize),
+}
+
+/// Writes an incident like the other variants: `{"quorum-outage": 0}`.
+fn index_by_kind<S: Serializer>(
+    kind: &IncidentKind,
+    index: &usize,
+    to: S,
+) -> Result<S::Ok, S::Error> {
+    to.collect_map([(kind, index)])
+}
+
+impl From<&Incident<'_>> for Subject {
+    fn from(incident: &Incident<'_>) -> Self {
+        Self::Incident(incident.kind, incident.index)
+    }
 }
 
 /// The size of a subject in one run.

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use crate::impact::QuorumKind;
 use crate::run::{ExpectationStatus, Run, Violation};
 
 impl Run {
@@ -34,13 +33,7 @@ impl Run {
         }
 
         let impact = &self.impact;
-        let operations = impact.outages.iter().map(|outage| outage.operation.clone());
-        let commits = impact.commit_outages.iter().map(|outage| outage.operation());
-        let quorums = impact.quorum_outages.iter().map(|outage| match outage.kind {
-            QuorumKind::ZooKeeper => "ZooKeeper quorum".to_owned(),
-            QuorumKind::KRaft => "KRaft quorum".to_owned(),
-        });
-        lines.push(list("outages", operations.chain(commits).chain(quorums)));
+        lines.push(list("outages", impact.incidents().filter_map(|incident| incident.unavailable)));
 
         let mut lost: Vec<_> = impact.lost.iter().map(|loss| loss.topic.clone()).collect();
         lost.extend(impact.never_stored.keys().chain(&impact.lost_old_data).cloned());

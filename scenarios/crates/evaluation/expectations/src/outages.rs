@@ -49,12 +49,6 @@ pub fn expected_windows(
     windows
 }
 
-/// Every period in which a client could not work or commit, with its operation.
-pub(crate) fn client_outages(impact: &Impact) -> impl Iterator<Item = (String, Period)> {
-    let work = impact.outages.iter().map(|outage| (outage.operation.clone(), outage.period()));
-    work.chain(impact.commit_outages.iter().map(|outage| (outage.operation(), outage.period)))
-}
-
 /// Evaluates `outage`, and marks the outages in `impact` that an entry matches.
 /// `is_complete` is set if the run was not aborted. For a client that never succeeded, `last_error`
 /// returns a suffix with its last error.
@@ -196,7 +190,8 @@ pub fn evaluate_limit(
         outage.is_rejected |= length(outage.period(), end) > limit;
     }
 
-    let mut outages = Vec::from_iter(client_outages(impact));
+    let operations = impact.unavailable_operations();
+    let mut outages = Vec::from_iter(operations.map(|(name, incident)| (name, incident.period)));
     for outage in &impact.partitions {
         let is_declared = plan.topics.iter().any(|topic| topic.name == outage.topic());
         if is_declared && outage.state == PartitionState::Offline {

@@ -12,7 +12,6 @@ use scenario::expect::ExpectedRecovery;
 use scenario::plan::Plan;
 
 use crate::obligation::{self, Decision, Obligation, Reading, Requirement};
-use crate::outages::client_outages;
 use crate::windows::{FiringTimes, Interval, instant};
 use crate::{ExpectationResults, STABLE_TIME};
 
@@ -222,8 +221,8 @@ impl RecoveryLog {
 
 fn all_outages(impact: &Impact) -> Vec<(String, Period)> {
     let mut all = Vec::new();
-    for (operation, period) in client_outages(impact) {
-        all.push((format!("{operation} is unavailable"), period));
+    for (operation, incident) in impact.unavailable_operations() {
+        all.push((format!("{operation} is unavailable"), incident.period));
     }
     for outage in &impact.partitions {
         let state =

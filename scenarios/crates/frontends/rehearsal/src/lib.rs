@@ -107,6 +107,8 @@ pub mod results {
     pub use report::finding_code::FindingCode;
     #[doc(inline)]
     pub use report::impact::*;
+    #[doc(inline)]
+    pub use report::incident::{Incident, IncidentKind, IncidentSubject};
     pub use report::known::{KnownIssueInfo, ViolationKind};
     #[doc(inline)]
     pub use report::not_simulated::NotSimulated;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use report::diagnosis::{Amount, Cause, CausingStep, Subject};
 use report::impact::StallKind;
+use report::incident::IncidentKind as Kind;
 use report::run::{ExecutedStep, Run};
 use report::subject::NOTABLE;
 use report::time::Period;
@@ -202,7 +203,7 @@ fn find_suspects<'a>(
 
         // A node that is not started cannot stall, and neither can a migration without its
         // controllers.
-        if let Subject::Stall(index) = subject
+        if let Subject::Incident(Kind::Stall, index) = subject
             && planned.action.kind == ActionKind::Start
             && planned.action.change.is_none()
         {
@@ -226,7 +227,7 @@ fn find_suspects<'a>(
         }
     }
 
-    if let Subject::FailedOperation(index) = subject {
+    if let Subject::Incident(Kind::FailedOperation, index) = subject {
         suspects.retain(|suspect| suspect.id != run.impact.failed_operations[index].step);
     }
     suspects.sort_by_key(|suspect| suspect.is_repair);

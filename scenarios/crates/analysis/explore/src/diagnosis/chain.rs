@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use history::waits::OUTAGE_MIN;
 use report::diagnosis::{Diagnosis, Subject};
+use report::incident::IncidentKind as Kind;
 use report::run::{Outage, Run};
 use report::run_data;
 use report::time::Micros;
@@ -36,7 +37,7 @@ pub(super) fn of(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
             }
             (events, violation.at)
         }
-        Subject::Outage(index) => {
+        Subject::Incident(Kind::Outage, index) => {
             let outage = &run.impact.outages[index];
             let end = outage
                 .to

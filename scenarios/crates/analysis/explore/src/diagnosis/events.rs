@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use report::diagnosis::{Diagnosis, ObservedEvent, Subject};
 use report::impact::StallKind;
+use report::incident::{IncidentKind as Kind, IncidentSubject};
 use report::run::{Run, Symptom, Work};
 use report::run_data;
 use report::subject::NOTABLE;
@@ -72,7 +73,7 @@ fn picks(subject: Subject, run: &Run) -> &'static [Pick] {
     ];
 
     match subject {
-        Subject::Outage(index) => {
+        Subject::Incident(Kind::Outage, index) => {
             let outage = &run.impact.outages[index];
             match (outage.work, outage.symptom) {
                 (Work::ZooKeeper, _) => &[
@@ -88,20 +89,20 @@ fn picks(subject: Subject, run: &Run) -> &'static [Pick] {
                 _ => PARTITION,
             }
         }
-        Subject::Stall(index) => match run.impact.stalls[index].kind {
+        Subject::Incident(Kind::Stall, index) => match run.impact.stalls[index].kind {
             StallKind::Replica => &[First(Error), First(CannotConnect), First(PeerUnavailable)],
             kind if kind.is_node() => NODE,
             StallKind::Roll => &[Last(Waiting)],
             _ => &[Last(Waiting), First(Error), First(CannotConnect)],
         },
-        Subject::QuorumOutage(_) => QUORUM,
-        Subject::ControllerOutage(_) => &[
+        Subject::Incident(Kind::QuorumOutage, _) => QUORUM,
+        Subject::Incident(Kind::ControllerOutage, _) => &[
             First(ClientRejected),
             First(CannotConnect),
             First(SessionExpired),
             Last(ControllerElected),
         ],
-        Subject::LockHandover(_) | Subject::SharedLock(_) => {
+        Subject::Incident(Kind::LockHandover | Kind::SharedLock, _) => {
             &[First(LockReleased), Last(SessionExpired)]
         }
         Subject::ExpiredSessions => {
@@ -120,8 +121,8 @@ fn picks(subject: Subject, run: &Run) -> &'static [Pick] {
         Subject::RedeliveredRecords => {
             &[First(Deleted), First(MemberLost), Last(PartitionsAssigned)]
         }
-        Subject::CommitOutage(_) => &[First(Error), First(MemberLost)],
-        Subject::NodeFailure(_) | Subject::FailedOperation(_) => {
+        Subject::Incident(Kind::CommitOutage, _) => &[First(Error), First(MemberLost)],
+        Subject::Incident(Kind::NodeFailure | Kind::FailedOperation, _) => {
             &[First(Error), First(CannotConnect), First(PeerUnavailable)]
         }
         _ => PARTITION,
@@ -157,13 +158,15 @@ pub(super) fn indices(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
     let from = causes.min().unwrap_or(period.from.saturating_sub(NOTABLE));
     // What an earlier process reported says nothing about an exit or a replica's stall.
     let from = match diagnosis.subject {
-        Subject::NodeFailure(index) => {
+        Subject::Incident(Kind::NodeFailure, index) => {
             let node = &run.impact.node_failures[index].node;
             let last =
                 run.steps.iter().rfind(|step| step.at <= period.from && step.nodes.contains(node));
             last.map_or(from, |step| step.at.max(from))
         }
-        Subject::Stall(index) if run.impact.stalls[index].kind == StallKind::Replica => {
+        Subject::Incident(Kind::Stall, index)
+            if run.impact.stalls[index].kind == StallKind::Replica =>
+        {
             period.from.saturating_sub(NOTABLE)
         }
         _ => from,
@@ -235,12 +238,18 @@ fn concerns(entry: &TimelineEntry, subject: Subject, run: &Run) -> bool {
         return !entry.is_event() || concerns_nodes(entry, subject, run);
     };
     match subject {
-        Subject::Outage(index) if !impact.outages[index].partitions.is_empty() => {
+        Subject::Incident(Kind::Outage, index) if !impact.outages[index].partitions.is_empty() => {
             impact.outages[index].partitions[0] == *partition
         }
-        Subject::Partition(index) => impact.partitions[index].partition == *partition,
-        Subject::Stall(index) => entry.may_concern(impact.stalls[index].partition.as_deref()),
-        Subject::QuorumOutage(_) => false,
+        Subject::Incident(Kind::Stall, index) => {
+            entry.may_concern(impact.stalls[index].partition.as_deref())
+        }
+        Subject::Incident(Kind::QuorumOutage, _) => false,
+        _ if let Some(incident) = subject.incident(run)
+            && let IncidentSubject::Partition(name) = incident.subject =>
+        {
+            name == partition
+        }
         Subject::LostRecords if impact.lost_records() > 0 => {
             let topic = partition.rsplit_once('-').map(|(topic, _)| topic);
             impact.data_losses().any(|loss| Some(loss.topic.as_str()) == topic)
@@ -253,14 +262,16 @@ fn concerns(entry: &TimelineEntry, subject: Subject, run: &Run) -> bool {
 fn concerns_nodes(entry: &TimelineEntry, subject: Subject, run: &Run) -> bool {
     let impact = &run.impact;
     match subject {
-        Subject::QuorumOutage(index) => {
+        Subject::Incident(Kind::QuorumOutage, index) => {
             impact.quorum_outages[index].voters.nodes.contains(&entry.node)
         }
         _ if entry.aspect == Some(Aspect::ControllerElected) => {
             impact.controller_outages.iter().any(|outage| outage.overlaps(subject.period(run)))
         }
-        Subject::NodeFailure(index) => entry.node == impact.node_failures[index].node,
-        Subject::Stall(index) if impact.stalls[index].kind.is_node() => {
+        Subject::Incident(Kind::NodeFailure, index) => {
+            entry.node == impact.node_failures[index].node
+        }
+        Subject::Incident(Kind::Stall, index) if impact.stalls[index].kind.is_node() => {
             let name = &impact.stalls[index].name;
             // That others cannot connect to a stalled node is an effect.
             entry.node == *name
@@ -268,12 +279,12 @@ fn concerns_nodes(entry: &TimelineEntry, subject: Subject, run: &Run) -> bool {
                 || entry.peer.as_ref() == Some(name)
                     && entry.aspect != Some(Aspect::PeerUnavailable)
         }
-        Subject::Stall(index) if entry.aspect == Some(Aspect::Waiting) => {
+        Subject::Incident(Kind::Stall, index) if entry.aspect == Some(Aspect::Waiting) => {
             let stall = &impact.stalls[index];
             // A rolling restart's entries carry its step id instead of a node, and have no logger.
             entry.node == stall.name || stall.kind == StallKind::Migration && entry.logger.is_some()
         }
-        Subject::Outage(index) if entry.aspect == Some(Aspect::SessionExpired) => {
+        Subject::Incident(Kind::Outage, index) if entry.aspect == Some(Aspect::SessionExpired) => {
             let outage = &impact.outages[index];
             if outage.work == Work::ZooKeeper {
                 return entry.peer.as_ref() == Some(&outage.client);

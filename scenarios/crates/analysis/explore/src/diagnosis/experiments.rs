@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use report::diagnosis::{Amount, Diagnosis, Effect, Experiment, Harm, Subject};
 use report::impact::{NodeFailure, StallKind};
+use report::incident::IncidentKind as Kind;
 use report::rule::Rule;
 use report::run::{InconclusiveKind, Run, Violation};
 use report::subject::NOTABLE;
@@ -48,7 +49,7 @@ pub(super) fn find(
     if is_thorough && !has_helped {
         let more = match (diagnosis.subject, diagnosis.amount) {
             // A longer timeout would only keep these from being noticed.
-            (Subject::Stall(_) | Subject::NodeFailure(_), _) => {
+            (Subject::Incident(Kind::Stall | Kind::NodeFailure, _), _) => {
                 settings::defaults(SETTINGS, cluster)
             }
             (_, Amount::Seconds(length)) if length >= THOROUGH_MIN => unlikely,
@@ -126,7 +127,7 @@ fn confirm(
 ) -> Option<Option<Harm>> {
     let run = reruns.run;
     let seeds = seeds_to_compare(subject, reruns)?;
-    let mut found = harm(subject, run, &*reruns.get(&with(candidate, 0))?);
+    let mut found = harm(subject, run, run, &*reruns.get(&with(candidate, 0))?);
 
     for offset in 1..=seeds {
         // Seeds run in pairs, which wastes at most one re-run if a seed refutes the change.
@@ -141,7 +142,7 @@ fn confirm(
                 return None;
             }
         } else if is_reduced(subject, run, &before, &after) {
-            found = found.or_else(|| harm(subject, &before, &after));
+            found = found.or_else(|| harm(subject, run, &before, &after));
         } else {
             return None;
         }
@@ -233,14 +234,14 @@ fn is_only_hidden(subject: Subject, run: &Run, before: &Run, after: &Run) -> boo
 
     match subject {
         // A client that never starts has no outage.
-        Subject::Outage(_) => after.has_idle_clients(),
+        Subject::Incident(Kind::Outage, _) => after.has_idle_clients(),
         // A node that no longer exits may wait for ever. If it has another error, that is a harm.
-        Subject::NodeFailure(_) => {
+        Subject::Incident(Kind::NodeFailure, _) => {
             let is_waiting = after.impact.stalls.iter().any(|stall| stall.period.to.is_none());
             (is_waiting || has_lasting_outage(after)) && new_failure(before, after).is_none()
         }
         // A node that exits is no longer stalled, and neither is one whose quorum has no leader.
-        Subject::Stall(index) => {
+        Subject::Incident(Kind::Stall, index) => {
             let stall = &run.impact.stalls[index];
             after.impact.node_failures.iter().any(|failure| failure.node == stall.name)
                 || has_lasting_outage(after)
@@ -260,7 +261,7 @@ fn has_same_faults(subject: Subject, run: &Run, rerun: &Run, plan: &Plan) -> boo
     let mut faults = plan.steps.iter().filter(|step| {
         // A later step may be the cure for a stall, which then has nothing to cure.
         let first = run.steps.iter().find(|executed| executed.id == step.id);
-        let is_cure = matches!(subject, Subject::Stall(_))
+        let is_cure = matches!(subject, Subject::Incident(Kind::Stall, _))
             && first.is_some_and(|executed| executed.at > subject.period(run).from);
         !step.action.kind.is_repair() && !is_cure
     });
@@ -275,15 +276,15 @@ fn has_unfinished_roll(run: &Run) -> bool {
     run.inconclusive_reasons.iter().any(|reason| reason.kind == InconclusiveKind::RollUnfinished)
 }
 
-/// What a change that reduces the subject makes worse.
-fn harm(subject: Subject, before: &Run, after: &Run) -> Option<Harm> {
+/// What a change that reduces a subject of `run` makes worse.
+fn harm(subject: Subject, run: &Run, before: &Run, after: &Run) -> Option<Harm> {
     let lost = after.impact.lost_records().saturating_sub(before.impact.lost_records());
     if lost > 0 {
         return Some(Harm::LostRecords(lost));
     }
     // A node that failed anyway may exit a few more times on its way to recovery.
     if let Some(failure) = new_failure(before, after)
-        && (matches!(subject, Subject::NodeFailure(_))
+        && (matches!(subject, Subject::Incident(Kind::NodeFailure, _))
             || before.impact.node_failures.iter().all(|old| old.node != failure.node))
     {
         return Some(Harm::NodeFailure(failure.clone()));
@@ -296,11 +297,12 @@ fn harm(subject: Subject, before: &Run, after: &Run) -> Option<Harm> {
     }
 
     let (before, after) = (outage_time(before), outage_time(after));
+    let is_outage = subject.incident(run).is_some_and(|incident| incident.unavailable.is_some());
     let has_other_outages = match subject {
         // Keeping records is worth an outage, which the change's trade-off mentions.
         Subject::LostRecords | Subject::Violation(_) | Subject::KnownIssue(_) => false,
-        // These are part of the total, so an equal total means that the outage has only moved.
-        Subject::Outage(_) | Subject::QuorumOutage(_) | Subject::CommitOutage(_) => after >= before,
+        // An outage is part of the total, so an equal total means that it has only moved.
+        _ if is_outage => after >= before,
         _ => after > before + before / 2 + NOTABLE,
     };
     if has_other_outages { Some(Harm::OtherOutages) } else { None }
@@ -332,10 +334,8 @@ fn harms_healthy_cluster(candidate: &Candidate, reruns: &mut Reruns<'_>) -> Opti
 
 /// The total length of all client, quorum and commit outages.
 fn outage_time(run: &Run) -> Duration {
-    let clients = run.impact.outages.iter().map(|outage| outage.period());
-    let quorums = run.impact.quorum_outages.iter().map(|outage| outage.period);
-    let commits = run.impact.commit_outages.iter().map(|outage| outage.period);
-    clients.chain(quorums).chain(commits).map(|period| period.length(run.end())).sum()
+    let outages = run.impact.incidents().filter(|incident| incident.unavailable.is_some());
+    outages.map(|outage| outage.period.length(run.end())).sum()
 }
 
 /// Expectations do not count, because they describe the cluster without the change.

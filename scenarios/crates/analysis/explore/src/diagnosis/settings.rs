@@ -186,10 +186,7 @@ fn is_about_availability(sign: Sign) -> bool {
 pub(super) fn topic_of<'p>(subject: Subject, run: &Run, plan: &'p Plan) -> Option<&'p Topic> {
     let impact = &run.impact;
     let name = match subject {
-        Subject::Outage(index) => impact.outages[index].topic.as_deref(),
-        Subject::Partition(index) => {
-            impact.partitions[index].partition.rsplit_once('-').map(|(topic, _)| topic)
-        }
+        Subject::Incident(kind, index) => impact.incident(kind, index).subject.topic(),
         Subject::LostRecords => impact.data_losses().next().map(|loss| loss.topic.as_str()),
         Subject::SkippedRecords => {
             run.readers.iter().find(|reader| reader.skipped > 0).map(|reader| reader.topic.as_str())

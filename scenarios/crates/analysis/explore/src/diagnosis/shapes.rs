@@ -5,6 +5,7 @@ use machine::{SortedMap, SortedSet};
 use report::change::Change;
 use report::diagnosis::{Diagnosis, Subject};
 use report::impact::QuorumKind;
+use report::incident::IncidentKind as Kind;
 use report::run::{ExecutedStep, Run};
 use scenario::action::{Action, ActionKind};
 use scenario::plan::{Plan, PlannedStep};
@@ -55,7 +56,9 @@ pub(super) fn candidates(
         }
     }
 
-    if has(&[Sign::NodeFailure]) && !matches!(diagnosis.subject, Subject::NodeFailure(_)) {
+    if has(&[Sign::NodeFailure])
+        && !matches!(diagnosis.subject, Subject::Incident(Kind::NodeFailure, _))
+    {
         candidates.extend(restart_policy(cluster));
     }
     if has(&[Sign::Offline, Sign::UnderMinIsr, Sign::Lost])

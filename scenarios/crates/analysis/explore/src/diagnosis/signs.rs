@@ -4,6 +4,7 @@
 use machine::SortedSet;
 use report::diagnosis::Subject;
 use report::impact::{PartitionState, StallKind};
+use report::incident::IncidentKind as Kind;
 use report::run::{Outage, Run, Symptom, Work};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,17 +55,23 @@ pub(super) type Signs = SortedSet<Sign>;
 pub(super) fn of(subject: Subject, run: &Run) -> Signs {
     match subject {
         Subject::Violation(_) | Subject::KnownIssue(_) => only(Sign::Violation),
-        Subject::Stall(index) => of_stall(run.impact.stalls[index].kind),
+        Subject::Incident(Kind::Stall, index) => of_stall(run.impact.stalls[index].kind),
         Subject::ExpiredSessions => only(Sign::ExpiredSession),
         Subject::SeparateEnsembles => only(Sign::SeparateEnsembles),
         Subject::LostRecords => only(Sign::Lost),
         Subject::SkippedRecords => only(Sign::Skipped),
         Subject::DuplicatedRecords => only(Sign::Duplicated),
         Subject::RedeliveredRecords => only(Sign::Redelivered),
-        Subject::Outage(index) => with_impact(of_outage(&run.impact.outages[index]), subject, run),
-        Subject::CommitOutage(_) => with_impact(only(Sign::NoCommits), subject, run),
-        Subject::LockHandover(_) => with_impact(only(Sign::LockHandover), subject, run),
-        Subject::SharedLock(_) => with_impact(only(Sign::SharedLock), subject, run),
+        Subject::Incident(Kind::Outage, index) => {
+            with_impact(of_outage(&run.impact.outages[index]), subject, run)
+        }
+        Subject::Incident(Kind::CommitOutage, _) => {
+            with_impact(only(Sign::NoCommits), subject, run)
+        }
+        Subject::Incident(Kind::LockHandover, _) => {
+            with_impact(only(Sign::LockHandover), subject, run)
+        }
+        Subject::Incident(Kind::SharedLock, _) => with_impact(only(Sign::SharedLock), subject, run),
         _ => with_impact(Signs::new(), subject, run),
     }
 }
@@ -114,7 +121,7 @@ fn with_impact(mut signs: Signs, subject: Subject, run: &Run) -> Signs {
     }
 
     // Nothing that happens to brokers and partitions affects a quorum.
-    if matches!(subject, Subject::QuorumOutage(_)) {
+    if matches!(subject, Subject::Incident(Kind::QuorumOutage, _)) {
         return signs;
     }
     if impact.controller_outages.iter().any(|outage| outage.overlaps(period)) {

@@ -23,6 +23,7 @@ use report::rule::Rule;
 use report::run::InconclusiveKind;
 
 use report::apache_build::ApacheBuild;
+use report::incident::IncidentSubject;
 use report::known::ViolationKind;
 use report::run::{ExecutedStep, Run, Violation};
 use runner::{Case, Engine};
@@ -326,13 +327,16 @@ impl Shrinker<'_> {
     /// counterexample holds for them too, so that they can confirm a mitigation.
     fn name_victims_by_role(&mut self) {
         let Some(run) = self.run(&mut self.best.clone()) else { return };
-        let group = run.impact.commit_outages.first().map(|outage| outage.group.clone());
-        let outage = run.impact.partitions.iter().find(|outage| !is_internal(outage.topic()));
-        let leader = outage.and_then(|outage| {
-            let (topic, number) = outage.partition.rsplit_once('-')?;
+        let subjects = Vec::from_iter(run.impact.incidents().map(|incident| incident.subject));
+        let leader = subjects.iter().find_map(|subject| {
+            let IncidentSubject::Partition(name) = subject else { return None };
+            let (topic, number) = name.rsplit_once('-').filter(|(topic, _)| !is_internal(topic))?;
             Some(Selector::leader(topic, number.parse().ok()?))
         });
-        let coordinator = group.map(|group| Selector::role(Role::Coordinator(group)));
+        let coordinator = subjects.iter().find_map(|subject| {
+            let IncidentSubject::Group(group) = *subject else { return None };
+            Some(Selector::role(Role::Coordinator(group.to_owned())))
+        });
 
         for role in leader.into_iter().chain(coordinator) {
             let mut candidate = self.best.clone();

@@ -46,22 +46,13 @@ struct OutageTimes {
 pub fn expectations_for(scenario: &Scenario, runs: &[Run]) -> Vec<InlineTable> {
     let mut groups: SortedMap<OutageKey, OutageTimes> = SortedMap::new();
     for run in runs {
-        let clients = run
-            .impact
-            .outages
-            .iter()
-            .filter(|outage| outage.expected.is_none())
-            .map(|outage| (outage.operation.clone(), outage.period()));
-        let commits = run
-            .impact
-            .commit_outages
-            .iter()
-            .filter(|outage| !outage.is_expected)
-            .map(|outage| (outage.operation(), outage.period));
-        for (operation, outage) in clients.chain(commits) {
-            let from = outage.from.micros();
+        for (operation, incident) in run.impact.unavailable_operations() {
+            if incident.is_expected {
+                continue;
+            }
+            let from = incident.period.from.micros();
             let begin = last_step_until(scenario, run, from + IN_FLIGHT_MICROS);
-            let (ends, end_offset) = match outage.to.map(Micros::micros) {
+            let (ends, end_offset) = match incident.period.to.map(Micros::micros) {
                 Some(to) => {
                     let end = last_step_until(scenario, run, to);
                     (OutageEnding::After(end.step), Some(to - end.at_micros))
