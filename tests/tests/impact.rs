@@ -1,10 +1,15 @@
 //! Single runs and sweeps report impact regardless of the verdict.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use report::batch::{Batch, SweptRun};
-use report::impact::{ABORTED_AFTER_COMMIT, NO_COPY_LEFT, PartitionState};
+use report::impact::{ABORTED_AFTER_COMMIT, NO_COPY_LEFT, PartitionState, Wait};
 use report::not_simulated::NotSimulated;
 use report::run::{ExpectationStatus, Run, Verdict};
 use report::style::Style;
+use report::time::Period;
+use serde_json::Value;
 use tests::{problems, run_source};
 
 const STYLE: Style = Style { colour: false, width: 400 };
@@ -182,4 +187,56 @@ fn records_that_lose_their_commit_marker_are_lost_although_other_producers_commi
         { at = '17s', do = 'kill', nodes = 'kafka-2', for = '12s' }]";
     let lost = run_source(source, "test", 1).impact.lost;
     assert!(lost.iter().any(|loss| loss.cause == ABORTED_AFTER_COMMIT), "{lost:?}");
+}
+
+/// Two partitions whose leaders fail one after the other, and a lost quorum.
+fn eventful_run() -> Run {
+    let rest = "brokers = 3\ntopics = [{ name = 't', replicas = [[1, 3], [2, 3]] }]
+        [[clients]]\nid = 'p'\nproduce = { topic = 't' }
+        [[clients]]\nid = 'c'\nconsume = { topic = 't', group = 'g' }
+        [timeline]\nsteps = [
+            { at = '15s', do = 'pause', nodes = 'kafka-1' },
+            { at = '20s', do = 'kill', nodes = 'kafka-2' },
+            { at = '50s', do = 'kill', nodes = 'controller-1' },
+        ]";
+    run(70, rest, 1)
+}
+
+#[test]
+fn every_entry_of_the_impact_that_has_a_time_is_an_incident() {
+    let run = eventful_run();
+    let json = serde_json::to_value(&run.impact).expect("the impact is serialisable");
+    let lists = json.as_object().expect("it is an object").values().flat_map(Value::as_array);
+    let times = lists.flatten().filter_map(|entry| entry["from"].as_f64().or(entry["at"].as_f64()));
+    let mut listed = Vec::from_iter(times.map(|seconds| (seconds * 1e6).round() as u128));
+    let mut incidents =
+        Vec::from_iter(run.impact.incidents().map(|incident| incident.period.from.as_micros()));
+    listed.sort();
+    incidents.sort();
+    assert_eq!(incidents, listed);
+
+    let kinds = BTreeSet::from_iter(run.impact.incidents().map(|incident| incident.kind));
+    assert!(kinds.len() >= 4, "{kinds:?}");
+}
+
+#[test]
+fn the_waits_for_a_producers_partitions_add_up_to_its_outage() {
+    let run = eventful_run();
+    let outage = run.impact.outages.iter().find(|outage| outage.client == "p").expect("p waits");
+    let first_outage = |partition: &str| {
+        let waits = &run.impact.waits["p"].by_partition[partition];
+        waits.iter().find(|wait| wait.is_outage).expect("the leader failed").period
+    };
+    let (first, second) = (first_outage("t-0"), first_outage("t-1"));
+    assert_eq!((first.from, first.to.max(second.to)), (outage.from, outage.to));
+    assert!(first.from.as_secs() < 16 && second.from.as_secs() >= 19, "{first:?} {second:?}");
+}
+
+#[test]
+fn a_wait_is_measured_from_the_first_moment_of_waiting() {
+    let at = Duration::from_secs;
+    let period = |from, to| Period { from: at(from), to: Some(at(to)) };
+    let wait = Wait { breaks: vec![period(12, 14)], ..Wait::delay(period(10, 20)) };
+    let starts = [5, 11, 12, 13, 15, 20].map(|since| wait.start_since(at(since)));
+    assert_eq!(starts, [Some(10), Some(11), Some(14), Some(14), Some(15), None].map(|s| s.map(at)));
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::outage::Outage;
+pub use crate::outage::{ClientWaits, Wait};
 use crate::style::first_names;
 use crate::time::{Period, optional_seconds, seconds};
 
@@ -17,6 +18,9 @@ use crate::time::{Period, optional_seconds, seconds};
 pub struct Impact {
     /// The client outages, ordered by start time.
     pub outages: Vec<Outage>,
+    /// The waits of each client and admin tool, partition by partition.
+    #[serde(skip)]
+    pub waits: BTreeMap<String, ClientWaits>,
     /// The periods without a quorum leader, however short, ordered by start time. The first
     /// election is omitted unless it was slow.
     pub quorum_outages: Vec<QuorumOutage>,

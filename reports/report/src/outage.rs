@@ -1,5 +1,6 @@
 //! Client outages: periods in which a client's requests failed or stalled.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use locales::{Phrase, phrase};
@@ -112,6 +113,46 @@ impl Outage {
             (Work::Consume, _) => format!("consumer {}", self.client),
             (Work::ZooKeeper, _) => format!("client {}", self.client),
         }
+    }
+}
+
+/// The waits of one client or admin tool, apart from successful ones of at most 0.1 s.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClientWaits {
+    /// The waits for each partition: `orders-0`.
+    pub by_partition: BTreeMap<String, Vec<Wait>>,
+    /// The waits that concern no partition, such as a blocked `send` or a ZooKeeper request.
+    pub other: Vec<Wait>,
+}
+
+/// The part of an [`Outage`] that concerns one partition, or a delay that is no outage. A delay is
+/// omitted if a later one is at least as long.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Wait {
+    /// When the client waited.
+    pub period: Period,
+    /// Whether this is an outage.
+    pub is_outage: bool,
+    /// Whether fetches still failed at the end of the run, rather than finding nothing new.
+    pub cannot_read: bool,
+    /// The times within an outage in which the client did not wait.
+    pub breaks: Vec<Period>,
+}
+
+impl Wait {
+    /// A wait that is no outage.
+    pub fn delay(period: Period) -> Self {
+        Self { period, is_outage: false, cannot_read: false, breaks: Vec::new() }
+    }
+
+    /// The first moment, not before `since`, at which the client waited; `None` if the wait had
+    /// ended.
+    pub fn start_since(&self, since: Duration) -> Option<Duration> {
+        if self.period.to.is_some_and(|to| to <= since) {
+            return None;
+        }
+        let last_break = self.breaks.iter().rfind(|period| period.from <= since);
+        Some(last_break.and_then(|period| period.to).unwrap_or(self.period.from).max(since))
     }
 }
 

@@ -1,14 +1,15 @@
-//! Extracts the measurements of one experiment run from its history.
+//! Extracts the measurements of one experiment run from its impact and its final state.
 
+use cluster::Topic;
 use history::{MetadataOwner, Service, waits};
 use kafka_client::event::AdminCommandResult;
 use kafka_wire::id::TopicPartition;
 use machine::{Duration, Instant, SortedMap, SortedSet};
-use report::impact;
+use report::impact::{self, ClientWaits, Wait};
 use report::not_simulated::NotSimulated;
 use report::rule::Rule;
-use report::run::{InconclusiveKind, Outage, Run, Symptom, Violation};
-use report::time::Micros;
+use report::run::{InconclusiveKind, Outage, Run, Violation};
+use report::time::{Micros, duration};
 use runner::SimWorldQuery;
 use runner::deploy::Deployment;
 use scenario::expect::LossCause;
@@ -126,9 +127,7 @@ impl Measurement {
         let steps: SortedMap<_, _> = run
             .steps
             .iter()
-            .map(|step| {
-                (step.id.clone(), (Instant::from_micros(step.at.micros()), step.nodes.clone()))
-            })
+            .map(|step| (step.id.clone(), (instant(step.at), step.nodes.clone())))
             .collect();
         let first_loss = steps.get(&experiment.losses[0].id);
         let first_loss_at = first_loss.map_or(history.now, |(at, _)| *at);
@@ -169,7 +168,7 @@ impl Measurement {
             final_state: FinalState::of(deployment, experiment),
             ..Self::default()
         };
-        measurement.add_waits(experiment, &WaitReader { deployment, since: first_loss_at });
+        measurement.add_waits(experiment, run, deployment);
 
         measurement.add_lost_records(run);
         measurement.add_refused_starts(deployment);
@@ -225,15 +224,41 @@ impl Measurement {
         }
     }
 
-    fn add_waits(&mut self, experiment: &Experiment, reader: &WaitReader<'_>) {
-        let Deployment { history, nodes, .. } = reader.deployment;
-        for topic in &experiment.topics {
-            self.produce_waits.extend(reader.by_partition(nodes[&topic.producer]));
-            self.consume_waits.extend(reader.by_partition(nodes[&topic.consumer]));
+    /// The waits, or their parts, after the first failure.
+    fn after_first_loss(&self, waits: &[Wait]) -> Vec<MeasuredWait> {
+        let since = duration(self.first_loss_at.as_micros());
+        let measured = waits.iter().filter_map(|wait| {
+            let Wait { period, is_outage, cannot_read, .. } = *wait;
+            let from = instant(wait.start_since(since)?);
+            Some(MeasuredWait { from, to: period.to.map(instant), is_outage, cannot_read })
+        });
+        measured.collect()
+    }
+
+    /// A client's waits for each partition of its topic. A blocked `send` is ignored, because it
+    /// only waits for the partitions that filled the buffer.
+    fn by_partition(
+        &self,
+        topic: &Topic,
+        waits: &ClientWaits,
+    ) -> SortedMap<TopicPartition, Vec<MeasuredWait>> {
+        let partitions = (0..topic.partitions).map(|n| TopicPartition::new(&*topic.name, n));
+        let measured = partitions.filter_map(|partition| {
+            let waits = waits.by_partition.get(&partition.to_string())?;
+            Some((partition, self.after_first_loss(waits)))
+        });
+        measured.collect()
+    }
+
+    fn add_waits(&mut self, experiment: &Experiment, run: &Run, deployment: &Deployment) {
+        let Deployment { history, nodes, .. } = deployment;
+        let waits = &run.impact.waits;
+        for tested in &experiment.topics {
+            self.produce_waits.extend(self.by_partition(&tested.topic, &waits[&*tested.producer]));
+            self.consume_waits.extend(self.by_partition(&tested.topic, &waits[&*tested.consumer]));
         }
         if let Some(session) = &experiment.session {
-            let node = nodes[session];
-            self.session_waits = reader.waits(history.waits(node, Service::Operations).collect());
+            self.session_waits = self.after_first_loss(&waits[session].other);
         }
 
         let clients = experiment.topics.iter().flat_map(|topic| [&topic.producer, &topic.consumer]);
@@ -250,66 +275,17 @@ impl Measurement {
             let node = nodes[&admin.id];
             let client = history.kafka.client_on(node).expect("admin tools are clients");
             let result = client.admin.results.get(&admin.id[..]).cloned();
-            let to = history
-                .waits(node, Service::Operations)
-                .last()
-                .map_or(Some(*from), |wait| wait.to.map(|to| to.at));
+            // A tool waits at most once, for its command.
+            let waited = waits[&admin.id].other.last();
+            let to = waited.map_or(Some(*from), |wait| wait.period.to.map(instant));
             let wait = MeasuredWait { from: *from, to, is_outage: true, cannot_read: false };
             self.admins.insert(admin.id.clone(), (wait, result));
         }
     }
 }
 
-struct WaitReader<'a> {
-    deployment: &'a Deployment,
-    since: Instant,
-}
-
-impl WaitReader<'_> {
-    /// A client's waits for each partition of its topic. A blocked `send` is ignored, because it
-    /// only waits for the partitions that filled the buffer.
-    fn by_partition(&self, client: NodeId) -> SortedMap<TopicPartition, Vec<MeasuredWait>> {
-        let history = &self.deployment.history;
-        let mut by_partition: SortedMap<usize, Vec<waits::Wait>> = SortedMap::new();
-        for wait in history.waits(client, Service::Operations) {
-            if let Some(partition) = wait.partition {
-                by_partition.entry(partition).or_default().push(wait);
-            }
-        }
-        by_partition
-            .into_iter()
-            .map(|(index, waits)| (history.kafka.partitions[index].name.clone(), self.waits(waits)))
-            .collect()
-    }
-
-    /// Merges the waits into outages, and also returns the waits too short to count as outages.
-    fn waits(&self, mut all: Vec<waits::Wait>) -> Vec<MeasuredWait> {
-        let history = &self.deployment.history;
-        all.retain(|wait| wait.to.is_none_or(|to| to.at > self.since));
-
-        let mut found: Vec<_> = all
-            .iter()
-            .filter(|wait| !wait.is_overdue(history.now))
-            .map(|wait| MeasuredWait {
-                from: wait.from.max(self.since),
-                to: wait.to.map(|to| to.at),
-                is_outage: false,
-                cannot_read: false,
-            })
-            .collect();
-
-        for outage in waits::outages(all, &history.faults, history.now) {
-            let to = outage.to.map(|to| to.at);
-            let from = outage.from.max(self.since);
-            let cannot_read = outage
-                .waits
-                .iter()
-                .filter(|wait| wait.to.is_none())
-                .any(|wait| wait.symptom == Symptom::CannotRead);
-            found.push(MeasuredWait { from, to, is_outage: true, cannot_read });
-        }
-        found
-    }
+fn instant(time: std::time::Duration) -> Instant {
+    Instant::from_micros(time.micros())
 }
 
 fn name_if_up(node: NodeId, Deployment { world, .. }: &Deployment) -> Option<String> {

@@ -6,6 +6,7 @@ mod commits;
 mod locks;
 mod quorums;
 mod stalls;
+mod waits;
 
 use broker::event::BrokerEvent;
 use history::NodeEvent;
@@ -284,6 +285,11 @@ impl ServiceLog {
             outage.errors = self.client_errors.during(client, outage.period(), deployment.release);
             outage.absent_members = absent_members(outage, deployment);
             outage.is_closing = is_closing(client, outage, deployment);
+        }
+
+        for &client in deployment.clients.iter().chain(self.steps_of_tools.keys()) {
+            let name = deployment.world.name_of(client).to_owned();
+            impact.waits.insert(name, waits::of(client, &deployment.history));
         }
 
         impact.stalls = self.stalls.finish(deployment.history.now);
