@@ -4,10 +4,15 @@
 //! Paths that contain `..` are rejected. Calls take effect immediately in the operating system's
 //! page cache. Writes return [`DiskError::WouldBlock`] only on a slow disk, and succeed when
 //! retried.
+//!
+//! Machines imitate how real servers react to disk errors, which includes deleting data. So after
+//! the first I/O error, the disk rejects every call and the process ends. Its files stay as a crash
+//! at that moment would have left them.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::path::{Component, Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use machine::{Disk, DiskError, Input, Ticket};
@@ -17,8 +22,27 @@ use tokio::task::{spawn_blocking, spawn_local};
 use super::faults::FaultReceiver;
 use super::file_handles;
 
+/// An I/O error of the real file system.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DiskFailure {
+    /// The file or directory that could not be accessed.
+    pub path: PathBuf,
+    /// The operating system's message, such as `No space left on device (os error 28)`.
+    pub cause: String,
+    /// Whether the disk is full or a quota is exhausted.
+    pub is_full: bool,
+}
+
+impl std::fmt::Display for DiskFailure {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "cannot access `{}`: {}", self.path.display(), self.cause)
+    }
+}
+
 pub(super) struct LiveDisk {
     root: PathBuf,
+    /// Shared with the threads that sync.
+    failure: Arc<OnceLock<DiskFailure>>,
     inbox: Sender<Input>,
     last_ticket: u64,
     faults: FaultReceiver,
@@ -31,7 +55,8 @@ pub(super) struct LiveDisk {
 impl LiveDisk {
     /// Creates a disk rooted at `root`. Sync completions are sent to `inbox`.
     pub(super) fn new(root: PathBuf, inbox: Sender<Input>, faults: FaultReceiver) -> Self {
-        Self { root, inbox, last_ticket: 0, faults, has_waited: false, is_slow: false }
+        let failure = Arc::default();
+        Self { root, failure, inbox, last_ticket: 0, faults, has_waited: false, is_slow: false }
     }
 
     /// Tracks whether this input may retry blocked calls. Machines retry either when the disk
@@ -89,15 +114,39 @@ impl LiveDisk {
         Ok(full)
     }
 
+    /// The first I/O error of this process.
+    pub(super) fn failure(&self) -> Option<&DiskFailure> {
+        self.failure.get()
+    }
+
+    /// Runs an operation on the real file of `path`, unless the disk has failed.
+    fn access<T>(
+        &self,
+        path: &str,
+        operation: impl FnOnce(&Path) -> io::Result<T>,
+    ) -> Result<T, DiskError> {
+        if self.failure().is_some() {
+            return Err(DiskError::Io);
+        }
+        let full = self.host_path(path)?;
+        operation(&full).map_err(|error| record_failure(&self.failure, &full, &error))
+    }
+
     /// Opens the file now, so that a later rename or removal does not matter.
     fn spawn_sync(&mut self, path: &str, is_expected: fn(&fs::Metadata) -> bool) -> Ticket {
         let ticket = self.next_ticket();
-        let opened = self.host_path(path).and_then(|full| {
-            let file = File::open(full).map_err(disk_error)?;
-            let metadata = file.metadata().map_err(disk_error)?;
-            if is_expected(&metadata) { Ok(file) } else { Err(DiskError::NotFound) }
+        let opened = self.access(path, |full| {
+            let file = File::open(full)?;
+            if !is_expected(&file.metadata()?) {
+                return Err(ErrorKind::NotFound.into());
+            }
+            Ok((file, full.to_owned()))
         });
-        let sync = move || opened?.sync_all().map_err(disk_error);
+        let failure = self.failure.clone();
+        let sync = move || {
+            let (file, full) = opened?;
+            file.sync_all().map_err(|error| record_failure(&failure, &full, &error))
+        };
         match file_handles::try_acquire() {
             Some(permit) => self.spawn_answer(async move {
                 let result = spawn_blocking(sync).await.unwrap_or(Err(DiskError::Io));
@@ -110,74 +159,82 @@ impl LiveDisk {
         ticket
     }
 
-    fn open_existing(&self, path: &str) -> Result<File, DiskError> {
-        let file = OpenOptions::new().read(true).write(true).open(self.host_path(path)?);
-        file.map_err(disk_error)
+    /// Opens a file for writing, and returns its length too.
+    fn open_existing(&self, path: &str) -> Result<(File, u64), DiskError> {
+        self.access(path, |full| {
+            let file = OpenOptions::new().write(true).open(full)?;
+            let length = file.metadata()?.len();
+            Ok((file, length))
+        })
     }
 }
 
 impl Disk for LiveDisk {
     fn create_dir(&mut self, path: &str) -> Result<(), DiskError> {
         self.block_if_slow()?;
-        fs::create_dir_all(self.host_path(path)?).map_err(disk_error)
+        self.access(path, |full| fs::create_dir_all(full))
     }
 
     fn list(&mut self, path: &str) -> Result<Vec<String>, DiskError> {
-        let mut names = Vec::new();
-        for entry in fs::read_dir(self.host_path(path)?).map_err(disk_error)? {
-            let name = entry.map_err(disk_error)?.file_name();
-            names.push(name.to_string_lossy().into_owned());
-        }
-        names.sort();
-        Ok(names)
+        self.access(path, |full| {
+            let mut names = Vec::new();
+            for entry in fs::read_dir(full)? {
+                names.push(entry?.file_name().to_string_lossy().into_owned());
+            }
+            names.sort();
+            Ok(names)
+        })
     }
 
     fn len(&mut self, path: &str) -> Result<u64, DiskError> {
-        let metadata = fs::metadata(self.host_path(path)?).map_err(disk_error)?;
+        let metadata = self.access(path, |full| fs::metadata(full))?;
         if metadata.is_file() { Ok(metadata.len()) } else { Err(DiskError::NotFound) }
     }
 
     fn append(&mut self, path: &str, bytes: &[u8]) -> Result<(), DiskError> {
         self.block_if_slow()?;
-        let file = OpenOptions::new().append(true).create(true).open(self.host_path(path)?);
-        file.map_err(disk_error)?.write_all(bytes).map_err(disk_error)
+        self.access(path, |full| {
+            OpenOptions::new().append(true).create(true).open(full)?.write_all(bytes)
+        })
     }
 
     fn write(&mut self, path: &str, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
         self.block_if_slow()?;
-        let mut file = self.open_existing(path)?;
-        if offset > file.metadata().map_err(disk_error)?.len() {
+        let (mut file, length) = self.open_existing(path)?;
+        if offset > length {
             return Err(DiskError::Io);
         }
-        file.seek(SeekFrom::Start(offset)).map_err(disk_error)?;
-        file.write_all(bytes).map_err(disk_error)
+        self.access(path, |_| {
+            file.seek(SeekFrom::Start(offset))?;
+            file.write_all(bytes)
+        })
     }
 
     fn read(&mut self, path: &str, offset: u64, length: usize) -> Result<Bytes, DiskError> {
-        let mut file = File::open(self.host_path(path)?).map_err(disk_error)?;
-        file.seek(SeekFrom::Start(offset)).map_err(disk_error)?;
-        let mut bytes = Vec::new();
-        file.take(length as u64).read_to_end(&mut bytes).map_err(disk_error)?;
-        Ok(bytes.into())
+        self.access(path, |full| {
+            let mut file = File::open(full)?;
+            file.seek(SeekFrom::Start(offset))?;
+            let mut bytes = Vec::new();
+            file.take(length as u64).read_to_end(&mut bytes)?;
+            Ok(bytes.into())
+        })
     }
 
     fn truncate(&mut self, path: &str, length: u64) -> Result<(), DiskError> {
         self.block_if_slow()?;
-        let file = self.open_existing(path)?;
-        if length < file.metadata().map_err(disk_error)?.len() {
-            file.set_len(length).map_err(disk_error)?;
-        }
-        Ok(())
+        let (file, current) = self.open_existing(path)?;
+        self.access(path, |_| if length < current { file.set_len(length) } else { Ok(()) })
     }
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
         self.block_if_slow()?;
-        fs::rename(self.host_path(from)?, self.host_path(to)?).map_err(disk_error)
+        let to = self.host_path(to)?;
+        self.access(from, |from| fs::rename(from, to))
     }
 
     fn remove(&mut self, path: &str) -> Result<(), DiskError> {
         self.block_if_slow()?;
-        fs::remove_file(self.host_path(path)?).map_err(disk_error)
+        self.access(path, |full| fs::remove_file(full))
     }
 
     fn sync(&mut self, path: &str) -> Ticket {
@@ -189,10 +246,17 @@ impl Disk for LiveDisk {
     }
 }
 
-fn disk_error(error: io::Error) -> DiskError {
-    match error.kind() {
-        ErrorKind::NotFound | ErrorKind::NotADirectory => DiskError::NotFound,
-        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => DiskError::NoSpace,
-        _ => DiskError::Io,
+/// Records an error as the disk's failure, unless it only says that a file does not exist.
+fn record_failure(failure: &OnceLock<DiskFailure>, path: &Path, error: &io::Error) -> DiskError {
+    let kind = error.kind();
+    if matches!(kind, ErrorKind::NotFound | ErrorKind::NotADirectory) {
+        return DiskError::NotFound;
     }
+    let is_full = matches!(kind, ErrorKind::StorageFull | ErrorKind::QuotaExceeded);
+    failure.get_or_init(|| DiskFailure {
+        path: path.to_owned(),
+        cause: error.to_string(),
+        is_full,
+    });
+    if is_full { DiskError::NoSpace } else { DiskError::Io }
 }

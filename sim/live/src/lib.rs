@@ -33,6 +33,7 @@ use tokio::sync::watch;
 use tokio::task::LocalSet;
 
 use address_map::AddressMap;
+pub use disk::DiskFailure;
 use faults::FaultReceiver;
 pub use faults::NodeFaults;
 use node::{ProcessConfig, ProcessSignal, SampleSender};
@@ -80,6 +81,8 @@ pub enum ExitCause {
     Killed,
     /// The machine panicked, or its runtime could not be started.
     Panicked(String),
+    /// The process was ended by an I/O error, before its machine could change any more files.
+    DiskFailed(DiskFailure),
 }
 
 /// Describes the exit of one process.
@@ -105,6 +108,7 @@ pub struct LiveCluster {
     unreported_exits: VecDeque<LiveNodeExit>,
     /// Calls that arrived while waiting for a process to exit.
     postponed_calls: VecDeque<RemoteCall>,
+    disk_failure: Option<DiskFailure>,
     signal_received: bool,
     signal_watcher: Option<SignalWatcher>,
 }
@@ -157,6 +161,7 @@ impl LiveCluster {
             events,
             unreported_exits: VecDeque::new(),
             postponed_calls: VecDeque::new(),
+            disk_failure: None,
             signal_received: false,
             signal_watcher: None,
         }
@@ -324,8 +329,14 @@ impl LiveCluster {
         Ok(())
     }
 
-    /// Blocks until SIGTERM or SIGINT. Calls `on_exit` for every process that exits in the
-    /// meantime. The callback may restart the node, and returns whether to keep running.
+    /// The first I/O error that has ended a process, among the exits that were waited for.
+    pub fn disk_failure(&self) -> Option<&DiskFailure> {
+        self.disk_failure.as_ref()
+    }
+
+    /// Blocks until SIGTERM, SIGINT or a [disk failure](Self::disk_failure). Calls `on_exit` for
+    /// every other process exit in the meantime. The callback may restart the node, and returns
+    /// whether to keep running.
     ///
     /// # Errors
     /// See [`Self::watch_signals`].
@@ -336,13 +347,14 @@ impl LiveCluster {
         if self.signal_watcher.is_none() {
             self.watch_signals()?;
         }
-        while !self.signal_received {
+        while !self.signal_received && self.disk_failure.is_none() {
             let unreported = self.unreported_exits.pop_front().map(LiveEvent::Exit);
             let waiting =
                 unreported.or_else(|| self.postponed_calls.pop_front().map(LiveEvent::Call));
             match waiting.or_else(|| self.next_event(None)) {
                 Some(LiveEvent::Call(call)) => call(self),
-                Some(LiveEvent::Exit(exit)) if on_exit(self, &exit) => {}
+                Some(LiveEvent::Exit(exit))
+                    if self.disk_failure.is_none() && on_exit(self, &exit) => {}
                 _ => break,
             }
         }
@@ -428,6 +440,9 @@ impl LiveCluster {
         };
         match &event {
             LiveEvent::Exit(exit) => {
+                if let ExitCause::DiskFailed(failure) = &exit.cause {
+                    self.disk_failure.get_or_insert_with(|| failure.clone());
+                }
                 let node = self.nodes.get_mut(&exit.node);
                 if let Some((_, thread)) = node.and_then(|node| node.running.take()) {
                     thread.join().expect("a machine's panic is caught in its thread");
@@ -454,6 +469,7 @@ impl std::fmt::Display for ExitCause {
             Self::Exited { code, reason } => write!(f, "exited with code {code}: {reason}"),
             Self::Killed => write!(f, "killed"),
             Self::Panicked(text) => write!(f, "panicked: {text}"),
+            Self::DiskFailed(failure) => failure.fmt(f),
         }
     }
 }

@@ -87,7 +87,7 @@ pub(super) async fn run_process<M: Machine>(
     let mut environment = LiveEnvironment::new(config, sender);
     environment.deliver(&mut machine, Input::Booted);
     let mut woke = false;
-    while environment.exited.is_none() {
+    while environment.exited.is_none() && environment.files.failure().is_none() {
         let epoch = environment.process.epoch;
         let wake_at = machine.wake_at();
         let wake_at = wake_at.map(|at| epoch + time::Duration::from_micros(at.as_micros()));
@@ -132,6 +132,9 @@ pub(super) async fn run_process<M: Machine>(
         if let Some(input) = input {
             environment.deliver(&mut machine, input);
         }
+    }
+    if let Some(failure) = environment.files.failure() {
+        return ExitCause::DiskFailed(failure.clone());
     }
     environment.flush_streams().await;
     let (code, reason) = environment.exited.take().expect("the loop ends only with an exit");

@@ -35,6 +35,8 @@ enum Behaviour {
     Stops,
     IgnoresStop,
     LeavesItsDirectory,
+    /// Reacts to a failed write as Kafka 4 does in log recovery.
+    DeletesAfterError,
 }
 
 impl Machine for Behaviour {
@@ -54,6 +56,13 @@ impl Machine for Behaviour {
                 assert_eq!(cx.disk().append("/../outside", b"x"), Err(DiskError::Io));
                 assert_eq!(cx.disk().list("/a/../.."), Err(DiskError::Io));
                 cx.exit(0, "not permitted");
+            }
+            (Self::DeletesAfterError, Input::Booted) => {
+                if cx.disk().append("/full", b"x").is_err() {
+                    cx.disk().truncate("/log", 0).ok();
+                    cx.disk().remove("/log").ok();
+                }
+                cx.exit(0, "recovered");
             }
             _ => {}
         }
@@ -165,4 +174,22 @@ fn events_are_logged() {
     let text = std::fs::read_to_string(path).expect("log lines are text");
     assert!(text.contains(r#" INFO rehearsal: is ready node="node""#), "{text}");
     assert!(text.contains(r#"DEBUG rehearsal: has details node="node""#), "{text}");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn an_io_error_ends_the_process_before_it_can_delete_anything() {
+    let root = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("live-full-disk");
+    std::fs::remove_dir_all(&root).ok();
+    std::fs::create_dir_all(&root).expect("the directory is writable");
+    std::fs::write(root.join("log"), "records").expect("the directory is writable");
+    // Every write to this device fails with ENOSPC.
+    std::os::unix::fs::symlink("/dev/full", root.join("full")).expect("the directory is writable");
+
+    let mut live = start("full-disk", Behaviour::DeletesAfterError);
+    let cause = live.wait_any_exit(TIMEOUT).expect("the process ends").cause;
+    assert_eq!(std::fs::read_to_string(root.join("log")).ok().as_deref(), Some("records"));
+    let ExitCause::DiskFailed(failure) = cause else { panic!("unexpected: {cause}") };
+    assert_eq!((&failure.path, failure.is_full), (&root.join("full"), true));
+    assert_eq!(live.disk_failure(), Some(&failure));
 }

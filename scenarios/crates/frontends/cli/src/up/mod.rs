@@ -16,7 +16,7 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 
 use clap::{Args, ValueHint};
-use live::{LiveCluster, LiveNodeExit, NodeFaults, NodeSpec, Options};
+use live::{DiskFailure, LiveCluster, LiveNodeExit, NodeFaults, NodeSpec, Options};
 use local_cluster::error::UpError;
 use local_cluster::nodes::{AddressArgs, LocalNode, Nodes, local};
 use local_cluster::ready::ExpectedCluster;
@@ -220,6 +220,9 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     drop(running);
     stop_nodes(&mut live, &brokers, &servers, is_kraft);
 
+    if let Some(failure) = live.disk_failure() {
+        return Err(disk_error(&directory, failure));
+    }
     if !was_signalled {
         diagnostics::print_message("all servers have exited", None);
     }
@@ -229,7 +232,26 @@ fn serve(args: &UpArgs) -> Result<Exit, UpError> {
     Ok(if was_signalled { Exit::Pass } else { Exit::Fail })
 }
 
+fn disk_error(directory: &Path, failure: &DiskFailure) -> UpError {
+    let (problem, remedy) = if failure.is_full {
+        ("is on a full disk", "free some space")
+    } else {
+        ("has an I/O error", "fix the error")
+    };
+    UpError::new(
+        format!("the data directory `{}` {problem}: {failure}", directory.display()),
+        format!("{remedy}, and pass the same directory to --data to continue with its records"),
+    )
+}
+
 fn stop_nodes(live: &mut LiveCluster, brokers: &[String], servers: &[String], is_kraft: bool) {
+    // A controlled shutdown would need the disk.
+    if live.disk_failure().is_some() {
+        for name in brokers.iter().chain(servers) {
+            live.kill(name);
+        }
+        return;
+    }
     for name in brokers.iter().chain(servers) {
         live.change_faults(name, |faults| *faults = NodeFaults::default());
     }

@@ -2,6 +2,7 @@
 //! process.
 
 mod attacks;
+mod data_safety;
 mod security;
 mod settings;
 
