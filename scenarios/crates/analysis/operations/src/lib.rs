@@ -14,6 +14,7 @@
 #![allow(missing_docs, reason = "only the CLI uses this crate")]
 
 mod capacity;
+mod durability;
 mod error;
 mod failure;
 mod findings;
@@ -111,8 +112,8 @@ pub fn rehearse(
     // A parallel deployment is a blocker, so the runs show the operation once that is fixed.
     let tool = if tool.restarts_all_at_once(request) { Tool::CpAnsibleRolling } else { tool };
 
-    let procedure = Procedure::new(request, &operation, &cluster, tool);
-    let states = States::new(&source, &cluster, &operation);
+    let states = States::new(&source, &cluster, request, &operation, &mut findings);
+    let procedure = Procedure::new(request, &operation, &states.preserved, &cluster, tool);
     let stages = procedure.stages(&procedure.runbook(&cluster, tool, &Safeguard::ALL));
     let stopped: Vec<String> = stages.iter().flat_map(|stage| stage.rolled.clone()).collect();
     let capacity = capacity::check(request, &states, &stopped, options, &mut findings)?;
@@ -247,7 +248,7 @@ fn write_runbook(
     };
     let last = stages[..reversible].last();
     let rollback = last.and_then(|stage| procedure.rollback(&runbook, &stage.id, None));
-    writer.write(&stages, reversible, &rollback.unwrap_or_default())
+    writer.write(procedure.preserved, &stages, reversible, &rollback.unwrap_or_default())
 }
 
 /// Replays each run and renders its HTML report.

@@ -5,8 +5,6 @@ use broker::config::{self, PROTOCOL_VERSION};
 use cluster::{
     Broker, Cluster, Fact, MIN_IN_SYNC, Origin, PlatformKind, Property, UNCLEAN_ELECTION, Unknown,
 };
-use kraft::mechanism::{EligibleLeaderReplicas, Mechanisms};
-
 use report::style::{first_names, group_digits, pluralize};
 use scenario::node_change;
 
@@ -296,7 +294,7 @@ fn is_kafka_4(node: &Broker) -> bool {
 }
 
 fn has_elr(node: &Broker) -> bool {
-    Mechanisms::of(node.release).eligible_leader_replicas != EligibleLeaderReplicas::Off
+    node.release.has_cluster_wide_min_isr()
 }
 
 fn review_line(key: &str, value: &str, cluster: &Cluster, findings: &mut Findings) {
@@ -352,7 +350,7 @@ fn review_line(key: &str, value: &str, cluster: &Cluster, findings: &mut Finding
 }
 
 /// The value of a setting, or its default. Empty if it has neither.
-fn value(node: &Broker, key: &str) -> String {
+pub fn value(node: &Broker, key: &str) -> String {
     let written = node.property(key).map(|line| line.value.trim());
     written.or(config::broker_key_default(key, node.release)).unwrap_or_default().to_owned()
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cluster::migration::MetadataMode;
-use cluster::{Cluster, Origin};
+use cluster::{Cluster, Origin, Property};
 use explore::runbook::{Operation, Stage, StageAction};
 use report::style::first_names;
 use serde::Serialize;
@@ -14,7 +14,9 @@ use what_if::{
     ToleranceOptions, WhatIfError,
 };
 
+use crate::durability::{self, PreservedSetting};
 use crate::findings::Findings;
+use crate::request::PlanRequest;
 use crate::settings;
 
 /// What `what-if` finds in the states of an operation.
@@ -40,11 +42,19 @@ pub struct States {
     pub after: Option<SourceCluster>,
     /// The state after the operation's reassignment, and the reassignment.
     pub moved: Option<(SourceCluster, Vec<Move>)>,
+    /// The settings that the operation would change, if the runbook did not preserve them.
+    pub preserved: Vec<PreservedSetting>,
 }
 
 impl States {
     /// `cluster` is the cluster of `source`, plus the controllers that a migration adds.
-    pub fn new(source: &SourceCluster, cluster: &Cluster, operation: &Operation) -> Self {
+    pub fn new(
+        source: &SourceCluster,
+        cluster: &Cluster,
+        request: &PlanRequest,
+        operation: &Operation,
+        findings: &mut Findings,
+    ) -> Self {
         let mut moved = None;
         let mut after = cluster.clone();
         match operation {
@@ -87,13 +97,20 @@ impl States {
             }
         }
 
+        let preserved = durability::compare(request, cluster, &after, findings);
+        for PreservedSetting { key, value, .. } in &preserved {
+            for node in after.kafka_nodes_mut() {
+                node.set(Property::new(key, value, Origin::Derived("the runbook".to_owned())));
+            }
+        }
+
         if after == *cluster {
-            Self { before: source.clone(), after: None, moved }
+            Self { before: source.clone(), after: None, moved, preserved }
         } else if source.cluster.is_migrating() {
             // `what-if` cannot analyse a cluster in mid-migration.
-            Self { before: source.in_state(after), after: None, moved }
+            Self { before: source.in_state(after), after: None, moved, preserved }
         } else {
-            Self { before: source.clone(), after: Some(source.in_state(after)), moved }
+            Self { before: source.clone(), after: Some(source.in_state(after)), moved, preserved }
         }
     }
 

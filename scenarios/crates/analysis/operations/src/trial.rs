@@ -20,6 +20,7 @@ use scenario::selector::{NodeState, Selector};
 use scenario::{Scenario, ScenarioError, TargetCluster};
 use what_if::ScaleModel;
 
+use crate::durability::PreservedSetting;
 use crate::failure::{FAILURE, Failure, FailureTiming, HEALED, MISTYPED_KEY, weakest_pair};
 use crate::outcome::{OUTAGE_MAX, TrialOutcome, WorstImpact};
 use crate::request::PlanRequest;
@@ -75,6 +76,8 @@ impl Trial {
 /// An operation, restricted to the stages that the user's platform and versions have.
 pub struct Procedure<'a> {
     operation: &'a Operation,
+    /// The settings that are made cluster-wide before the first stage.
+    pub preserved: &'a [PreservedSetting],
     /// Whether a restarted node gets a new address.
     pub has_pods: bool,
     /// Whether a cloud provider owns the controllers and performs upgrades.
@@ -88,12 +91,14 @@ impl<'a> Procedure<'a> {
     pub fn new(
         request: &'a PlanRequest,
         operation: &'a Operation,
+        preserved: &'a [PreservedSetting],
         cluster: &Cluster,
         tool: Tool,
     ) -> Self {
         let platform = &cluster.platform.kind;
         Self {
             operation,
+            preserved,
             // A snapshot does not reveal the platform, but the user's choice of tool does.
             has_pods: platform.has_pods()
                 || (*platform == PlatformKind::Machines && tool.needs_kubernetes()),
@@ -326,8 +331,16 @@ impl<'a> Trials<'a> {
     }
 
     /// Waits until the producers work, and until a node that is already down has left every ISR.
+    /// Then sets the preserved settings.
     fn first_steps(&self) -> Vec<build::Step> {
-        let begin = build::nothing().id(BEGIN);
+        let begin = match self.procedure.preserved {
+            [] => build::nothing(),
+            settings => {
+                let config = settings.iter().map(|setting| (setting.key, &*setting.value));
+                build::alter_cluster_config(config).general()
+            }
+        };
+        let begin = begin.id(BEGIN);
         let Some(node) = self.procedure.dead_node else { return vec![self.once_running(begin)] };
         vec![
             self.once_running(build::stop(Selector::node(node)).id("already-down")),

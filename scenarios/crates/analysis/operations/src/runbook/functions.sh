@@ -110,6 +110,16 @@ is_reassigned() {
     ! echo "$status" | grep -m 3 -E 'in progress|rather than'
 }
 
+# highest_min_isr_is VALUE: this is the highest min.insync.replicas of any running broker.
+highest_min_isr_is() {
+  local highest
+  highest=$(kafka configs --describe --all --entity-type brokers |
+    sed -nE 's/^ *min\.insync\.replicas=([0-9]+) .*/\1/p' | sort -n | tail -n 1)
+  [ "$highest" = "$1" ] && return
+  echo "The brokers' highest min.insync.replicas is ${highest:-unknown}, but the plan has $1." >&2
+  return 1
+}
+
 # is_healthy: the final check.
 is_healthy() {
   local partitions

@@ -19,6 +19,7 @@ use serde::Serialize;
 use what_if::MoveEstimate;
 use what_if::matrix::{Move, reassignment_json};
 
+use crate::durability::PreservedSetting;
 use crate::request::{self, PlanRequest};
 use crate::tool::Tool;
 
@@ -111,9 +112,16 @@ impl<'a> Writer<'a> {
     }
 
     /// `rollback` undoes the first `reversible` of the `stages`.
-    pub fn write(mut self, stages: &[Stage], reversible: usize, rollback: &[Stage]) -> Runbook {
+    pub fn write(
+        mut self,
+        preserved: &[PreservedSetting],
+        stages: &[Stage],
+        reversible: usize,
+        rollback: &[Stage],
+    ) -> Runbook {
         let (first, last) = stages.split_at(reversible);
-        let mut steps = self.steps(first);
+        let mut steps = Vec::from_iter(preserved.iter().map(|setting| self.preservation(setting)));
+        steps.extend(self.steps(first));
         // Writing a step changes `nodes`. The rollback and the remaining steps both continue from
         // the configuration at this point.
         let mut rollback_steps = self.clone().steps(rollback);

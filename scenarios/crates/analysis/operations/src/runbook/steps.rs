@@ -2,12 +2,13 @@
 
 use broker::config::PROTOCOL_VERSION;
 use cluster::shell::quote;
-use cluster::{Broker, Origin, PlatformKind, Property, Version};
-use explore::runbook::{Stage, StageAction, TO_KRAFT};
+use cluster::{Broker, MIN_IN_SYNC, Origin, PlatformKind, Property, Version};
+use explore::runbook::{Safeguard, Stage, StageAction, TO_KRAFT};
 use report::style::first_names;
 
 use super::edits::ConfigEdit;
-use super::{COPY_FILE, Instruction, REASSIGNMENT_FILE, Writer};
+use super::{COPY_FILE, Instruction, REASSIGNMENT_FILE, RunbookStep, Writer};
+use crate::durability::PreservedSetting;
 use crate::request::{PlanRequest, split_pod_name};
 use crate::settings;
 use crate::tool::Tool;
@@ -58,6 +59,37 @@ impl Writer<'_> {
         }
         all.extend(self.rolling_restart(stage));
         all
+    }
+
+    /// The step that sets a cluster-wide dynamic config to the value that is in effect.
+    pub(super) fn preservation(&self, setting: &PreservedSetting) -> RunbookStep {
+        let PreservedSetting { key, value, hazard } = setting;
+        let mut instructions = self.gate(Safeguard::InSync);
+        let mut commands = String::new();
+        // Files do not show dynamic configs, which this step could otherwise lower.
+        if *key == MIN_IN_SYNC {
+            instructions.push(Instruction::Text(format!(
+                "Check with `kafka-configs --describe --all --entity-type brokers` that the \
+                 brokers' highest `{key}` is {value}. If not, take a snapshot and plan again."
+            )));
+            commands = format!("highest_min_isr_is {} &&\n  ", quote(value));
+        }
+        let options = format!(
+            "--alter --entity-type brokers --entity-default --add-config {}",
+            quote(&format!("{key}={value}"))
+        );
+        instructions.extend([
+            Instruction::Text(format!(
+                "Keep the current value with `kafka-configs {options}`. Otherwise {hazard}. From \
+                 now on, this value overrides the one in the nodes' files, also after a rollback."
+            )),
+            Instruction::Shell(format!("{commands}kafka configs {options}")),
+        ]);
+        RunbookStep {
+            title: format!("Set {key} cluster-wide"),
+            is_irreversible: false,
+            instructions,
+        }
     }
 
     /// What a broker needs in KRaft mode, apart from the settings that the input shows.

@@ -1,6 +1,7 @@
 //! Checks plans against `what-if`, arithmetic and full simulations, and checks the runbook of each
 //! platform.
 
+mod durability;
 mod platforms;
 mod properties;
 

@@ -10,13 +10,13 @@ use crate::runbook::Instruction;
 use crate::strimzi_releases::{self, OperatorSupport};
 use crate::{OperationReport, PlanOptions, PlanRequest, Tool};
 
-const TOPICS: (&str, &str) = (
+pub(super) const TOPICS: (&str, &str) = (
     "topics.txt",
     "Topic: sales\tPartitionCount: 1\tReplicationFactor: 3\tConfigs: min.insync.replicas=2\n\
      \tTopic: sales\tPartition: 0\tLeader: 1\tReplicas: 1,2,3\tIsr: 1,2,3\n",
 );
 
-const STRIMZI: &str = "
+pub(super) const STRIMZI: &str = "
 apiVersion: kafka.strimzi.io/v1beta2
 kind: Kafka
 metadata: { name: bank, namespace: streams }
@@ -68,7 +68,7 @@ fn on_compose(release: &str, variable: &str, request: &PlanRequest) -> Operation
 }
 
 #[track_caller]
-fn assert_says(report: &OperationReport, verdict: Verdict, phrases: &[&str]) {
+pub(super) fn assert_says(report: &OperationReport, verdict: Verdict, phrases: &[&str]) {
     let text = all_text(report);
     assert_eq!(report.verdict(), verdict, "{text}");
     assert_eq!(text.contains("```sh"), report.runbook.setup_script.is_some(), "{text}");
