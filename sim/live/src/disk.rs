@@ -13,14 +13,18 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, OnceLock};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
-use machine::{Disk, DiskError, Input, Ticket};
+use machine::{Disk, DiskError, Input, Ticket, parent_dir};
 use tokio::sync::mpsc::Sender;
 use tokio::task::{spawn_blocking, spawn_local};
 
 use super::faults::FaultReceiver;
 use super::file_handles;
+
+/// Where [`Disk::back_up`] saves its copies.
+const BACKUP_DIRECTORY: &str = "/truncated";
 
 /// An I/O error of the real file system.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -235,6 +239,23 @@ impl Disk for LiveDisk {
     fn remove(&mut self, path: &str) -> Result<(), DiskError> {
         self.block_if_slow()?;
         self.access(path, |full| fs::remove_file(full))
+    }
+
+    fn back_up(&mut self, path: &str, offset: u64) -> Result<(), DiskError> {
+        if self.len(path)? <= offset {
+            return Ok(());
+        }
+        // The same segment can be truncated several times.
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let copy = format!("{BACKUP_DIRECTORY}{path}.{}", now.as_micros());
+        let mut original = self.access(path, |full| File::open(full))?;
+        self.access(parent_dir(&copy), |full| fs::create_dir_all(full))?;
+        self.access(&copy, |full| {
+            original.seek(SeekFrom::Start(offset))?;
+            io::copy(&mut original, &mut File::create_new(full)?)?;
+            tracing::warn!("saved truncated records in `{}`", full.display());
+            Ok(())
+        })
     }
 
     fn sync(&mut self, path: &str) -> Ticket {

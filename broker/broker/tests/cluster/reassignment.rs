@@ -1,11 +1,12 @@
 //! Tests for reassignments: errors, cancellation, and concurrent changes.
 
+use broker::mechanism::Mechanisms;
 use kafka_wire::release::{KafkaRelease, table};
 use kafka_wire::{error, messages as m};
 use m::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use world::Fault;
 
-use super::harness::{Cluster, call, topic_name};
+use super::harness::{Cluster, call, properties, topic_name};
 
 /// Broker 1 is the controller. `t-0` is moving from broker 2 to 3 and 4, and 4 is paused.
 fn moving(release: &'static KafkaRelease) -> Cluster {
@@ -71,6 +72,35 @@ fn a_reassignment_can_be_replaced_or_cancelled() {
         cluster.apply(&Fault::Resume { node: cluster.node(4) });
         assert_eq!((ongoing(cluster.run(2)), replica_counts(&cluster)), (None, counts));
         assert_eq!(reassign(&mut cluster, 1, 0, None), error::NO_REASSIGNMENT_IN_PROGRESS);
+    }
+}
+
+#[test]
+fn a_cancellation_can_be_kept_from_deleting_the_last_in_sync_replica() {
+    for (is_kept, code, replicas) in
+        [(false, error::NONE, 0), (true, error::INVALID_REPLICA_ASSIGNMENT, 1)]
+    {
+        let mut cluster = Cluster::start(table::V2_5, 1, &[]);
+        cluster.configs[0].borrow_mut().keeps_last_in_sync_replica = is_kept;
+        cluster.apply(&Fault::Kill { node: cluster.node(1) });
+        cluster.run(30);
+        cluster.apply(&Fault::Boot { node: cluster.node(1) });
+        for id in 2..=4 {
+            cluster.run(5).add_broker(
+                table::V2_5,
+                Mechanisms::of(table::V2_5),
+                &properties(id, &[]),
+            );
+        }
+        cluster.run(8).create_topic("t", &[&[2]]);
+        cluster.apply(&Fault::Pause { node: cluster.node(4) });
+        assert_eq!(reassign(&mut cluster, 1, 0, Some(&[3, 4])), error::NONE);
+        cluster.run(3);
+
+        // Broker 3 is then the only one in sync.
+        cluster.apply(&Fault::Kill { node: cluster.node(2) });
+        assert_eq!(reassign(cluster.run(30), 1, 0, None), code);
+        assert_eq!(cluster.run(2).view(3).partitions.len(), replicas);
     }
 }
 

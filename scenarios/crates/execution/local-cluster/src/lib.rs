@@ -5,6 +5,7 @@
 //! SASL, and [`ready`] waits until it serves requests.
 
 pub mod client;
+mod data_safety;
 pub mod error;
 pub mod nodes;
 pub mod ready;

@@ -13,6 +13,7 @@ use machine::SortedSet;
 use zookeeper::config::QuorumPeerConfig;
 use zookeeper::quorum_peer::QuorumPeer;
 
+use crate::data_safety;
 use crate::security::Security;
 use crate::settings::{ClusterSettings, Properties, properties};
 
@@ -326,6 +327,7 @@ impl NodeBuilder<'_> {
             }
         }
 
+        data_safety::disable_destructive_bugs(&mut config);
         config.applies_record_configs = true;
         // Any registration from a previous process is stale, because its brokers exited with it.
         config.replaces_registration = true;
@@ -366,7 +368,8 @@ fn zookeeper_config(
 
     let settings: Vec<_> = settings.into_iter().collect();
     let release = zookeeper::release::ZooKeeperRelease::DEFAULT;
-    QuorumPeerConfig::from_properties(&settings, myid.as_deref(), release, release.mechanisms())
+    let mechanisms = data_safety::zookeeper_mechanisms();
+    QuorumPeerConfig::from_properties(&settings, myid.as_deref(), release, mechanisms)
         .map(|(config, _)| QuorumPeerConfig {
             read_only_mode_enabled: true,
             // The default of one minute is too slow for tests.

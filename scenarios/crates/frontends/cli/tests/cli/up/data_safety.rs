@@ -36,3 +36,36 @@ fn an_io_error_stops_the_cluster_and_keeps_its_records() {
         assert_eq!(produce(up.broker()), 1, "{servers}: the first record survived");
     }
 }
+
+fn ctl(up: &Up, line: &str) -> String {
+    let output = run(command(&["ctl", "--url", up.printed("control")]).args(line.split(' ')));
+    assert_eq!(output.code, Some(0), "{line}: {}", output.err);
+    output.out.trim().to_owned()
+}
+
+#[test]
+fn records_that_a_replica_truncates_are_saved() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let up = Up::start("--controllers 1 --brokers 2 --topic orders", directory.path());
+    let address = leader(up.broker());
+    let (old, new) =
+        if address == up.broker() { ("kafka-1", "kafka-2") } else { ("kafka-2", "kafka-1") };
+
+    // The follower's last fetch can return one record, but not the one after it.
+    ctl(&up, &format!("pause {new}"));
+    for value in ["first", "only on the old leader"] {
+        let request = ProduceRequest { acks: 1, ..produce_request(batch_of(value)) };
+        send_request(&address, request, 8);
+    }
+    for action in [format!("kill {old}"), format!("expire-session {old}"), format!("resume {new}")]
+    {
+        ctl(&up, &action);
+    }
+    ctl(&up, &format!("restart {old}"));
+    ctl(&up, "wait");
+
+    let copies = directory.path().join(old).join("truncated/kafka/orders-0");
+    let copy = std::fs::read_dir(copies).expect("there is a copy").flatten().next();
+    let bytes = std::fs::read(copy.expect("there is a copy").path()).expect("it is readable");
+    assert_has(&String::from_utf8_lossy(&bytes), &["only on the old leader"]);
+}
