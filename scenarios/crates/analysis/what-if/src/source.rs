@@ -5,7 +5,6 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Component, Path, PathBuf, absolute};
 
 use cluster::diagnostic::Diagnostic;
-use cluster::secrets::mask_value;
 use cluster::{Cluster, Fact};
 use import::{ImportOptions, Source, import_files_with, import_sources_with};
 
@@ -118,7 +117,6 @@ fn source_with(
     }
 
     let cluster = section.build_cluster(imported.clone()).ok_or_else(|| no_files(file))?;
-    mask_secrets(&mut base.cluster_section);
     base.cluster_section.set_import_options(&cluster.import_options);
     let mut source = SourceCluster { cluster, imported, files, base };
     source.share_zones();
@@ -253,16 +251,6 @@ impl SourceCluster {
             scenario.cluster_section.import_from(files);
         }
         scenario
-    }
-}
-
-/// Masks secrets in settings, because the scenario may be saved to a file.
-fn mask_secrets(section: &mut ClusterSection) {
-    for (key, line) in section.settings_mut().into_iter().flatten() {
-        line.value = mask_value(key, &line.value);
-    }
-    for (key, value) in section.topics.iter_mut().flat_map(|topic| &mut topic.value.config) {
-        *value = mask_value(key, value);
     }
 }
 

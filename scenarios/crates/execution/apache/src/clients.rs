@@ -12,6 +12,7 @@ use kafka_wire::error::ErrorCode;
 use kafka_wire::id::{Offset, ProducerIdAndEpoch, TopicPartition, TransactionResult};
 use kafka_wire::record_batch::{Record, RecordBatchHeader, build_batch, decompress_records};
 use machine::{Duration, SortedMap};
+use scenario::application_secrets::expand_variables;
 
 /// The source code of the class `Clients`.
 pub const SOURCE: &str = include_str!("java/Clients.java");
@@ -74,6 +75,8 @@ impl StartLine {
     /// Adds the properties that the scenario sets. A later pair overrides an earlier one.
     fn add_written(&mut self, client: &str, properties: &SortedMap<String, String>) {
         for (name, value) in properties {
+            // The Apache engine has already rejected a variable that is not set.
+            let value = expand_variables(value).unwrap_or_else(|_| value.clone());
             let pair = format!("{client}.{name}={value}");
             if !self.0.contains(&pair) {
                 self.0.push(pair);

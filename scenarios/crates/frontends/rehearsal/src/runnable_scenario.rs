@@ -120,8 +120,8 @@ impl Scenario {
         }
     }
 
-    /// Returns an equivalent scenario file for the `rehearsal` command. It omits comments, as well
-    /// as any cluster, seeds or guest programs set through other methods.
+    /// Returns an equivalent scenario file for the `rehearsal` command. It omits comments and
+    /// secrets, and any cluster, seeds or guest programs set through other methods.
     pub fn to_toml(&self) -> String {
         self.scenario.to_toml()
     }

@@ -46,6 +46,7 @@ mod parser;
 pub mod plan;
 mod print;
 pub mod record;
+mod redaction;
 mod scenario_error;
 pub mod schema;
 mod seeds;

@@ -83,7 +83,8 @@ fn parse_changed(
             read(fields, overrides)
         });
     }
-    if let Some(scenario) = &scenario {
+    if let Some(scenario) = &mut scenario {
+        scenario.mask_settings();
         validation::check_relations(scenario, scenario.build_cluster(None).as_ref(), &cx);
     }
     cx.finish(scenario)
@@ -122,7 +123,7 @@ fn without_locations<'a>(value: &Spanned<DeValue<'a>>) -> Spanned<DeValue<'a>> {
 pub fn read_cluster(source: &str, file: &str) -> Result<Scenario, Vec<Diagnostic>> {
     let cx = FileContext::new(file, source);
     let document = cx.parse_toml(source);
-    let scenario = TableReader::read_document(&cx, &document, "the file", |fields| {
+    let mut scenario = TableReader::read_document(&cx, &document, "the file", |fields| {
         fields.ignore_others();
         Some(Scenario {
             cluster_section: read_cluster_section(fields)?,
@@ -131,6 +132,7 @@ pub fn read_cluster(source: &str, file: &str) -> Result<Scenario, Vec<Diagnostic
             ..Scenario::default()
         })
     });
+    scenario.iter_mut().for_each(Scenario::mask_settings);
     cx.finish(scenario)
 }
 

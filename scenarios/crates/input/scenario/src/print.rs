@@ -12,8 +12,23 @@ use crate::{application, expect};
 
 impl Scenario {
     /// Serialises the scenario to TOML. If the scenario is valid, [`crate::parse`] returns an equal
-    /// scenario for the result. The comments and formatting of a loaded file are not preserved.
+    /// scenario for the result, except that references to environment variables replace its
+    /// programs' secrets. The comments and formatting of a loaded file are not preserved.
     pub fn to_toml(&self) -> String {
+        let mut redacted = self.clone();
+        let variables = redacted.redact();
+        if variables.is_empty() {
+            return redacted.print();
+        }
+        format!(
+            "# Secrets were removed from this scenario. To replay it, supply them in these\n\
+             # environment variables: {}\n{}",
+            variables.join(", "),
+            redacted.print()
+        )
+    }
+
+    fn print(&self) -> String {
         let mut top_level = Table::default();
         top_level.optional("format", self.saved_by.as_ref().map(|_| FORMAT));
         top_level.set("name", &self.name.value);

@@ -8,11 +8,9 @@ use report::apache_build::ApacheBuild;
 use report::replay::Build;
 use report::run::Run;
 
-use crate::application::secrets::Secrets;
 use crate::cluster::kafka_variant::KafkaVariant;
 use crate::cluster::section::{ServerLists, ServerSource};
 use crate::model::SavedBy;
-use crate::syntax::file_context::Located;
 use crate::syntax::table_reader::toml_string;
 use crate::target_cluster::cluster_files;
 use crate::{Scenario, ScenarioError};
@@ -49,9 +47,8 @@ pub fn digest(scenario: &Scenario) -> String {
     format!("{:08x}", hash >> 32)
 }
 
-/// The text to write when a scenario is saved. Secrets in the application's settings
-/// are replaced by references to environment variables. Settings that the saved scenario omits
-/// because they are not simulated are listed in comments.
+/// The text to write when a scenario is saved. Settings that the saved scenario omits because they
+/// are not simulated are listed in comments.
 pub fn saved_text(scenario: &Scenario) -> String {
     let approximations = scenario
         .source
@@ -59,24 +56,7 @@ pub fn saved_text(scenario: &Scenario) -> String {
         .filter(|limit| !scenario.apache.as_ref().is_some_and(|build| build.simulates(limit)));
     let comments: String =
         approximations.map(|setting| format!("# Not simulated: {setting}.\n")).collect();
-    comments + &redacted_text(scenario)
-}
-
-fn redacted_text(scenario: &Scenario) -> String {
-    let mut scenario = scenario.clone();
-    let Some(Located { value: application, .. }) = &mut scenario.application else {
-        return scenario.to_toml();
-    };
-    let variables = Secrets::of(application).redact(application);
-    if variables.is_empty() {
-        return scenario.to_toml();
-    }
-    format!(
-        "# Secrets were removed from [application]. To replay this run, supply them in these\n\
-         # environment variables: {}\n{}",
-        variables.join(", "),
-        scenario.to_toml()
-    )
+    comments + &scenario.to_toml()
 }
 
 /// Returns the scenario with its cluster imported from `files`, so that it can refer to their nodes

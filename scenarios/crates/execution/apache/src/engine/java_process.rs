@@ -13,6 +13,7 @@ use machine::{
 use process::Activity;
 use process::hosted::{HostedProcess, Signal, Termination};
 use runner::external::Program;
+use scenario::application_secrets::Secrets;
 
 use super::launch::needs_format;
 use super::retry_limiter::{self, RetryLimiter};
@@ -58,6 +59,8 @@ struct Monitor {
     last_error: LastError,
     /// The level of the last log entry, which may continue on further lines.
     level: Level,
+    /// What to mask in the log.
+    secrets: Secrets,
     /// The events of the current step.
     events: Vec<NodeEvent>,
 }
@@ -66,6 +69,10 @@ impl JavaProcess {
     pub fn new(run: Rc<RefCell<RunState>>, node: &str, program: Program) -> Self {
         let monitor = Monitor {
             node: node.to_owned(),
+            secrets: match &program {
+                Program::Java(java) => Secrets::of_java(java),
+                _ => Secrets::default(),
+            },
             program,
             connections: KafkaConnections::default(),
             foreign_connections: SortedSet::new(),
@@ -257,7 +264,7 @@ impl Monitor {
                     Some(LogLine { level: "ERROR", message, .. }) => self.print(message),
                     // Stack frames and configuration dumps are indented.
                     None if !text.is_empty() && !text.starts_with('\t') => self.print(text),
-                    line => self.log(text, line.as_ref()),
+                    line => self.log(&self.secrets.mask(text.clone()), line.as_ref()),
                 }
             }
             (Activity::Logged(text) | Activity::Printed(text), _) => {
@@ -352,9 +359,10 @@ impl Monitor {
 
     /// Records a line of a program's own output, which `expect-output` can match.
     fn print(&mut self, text: &str) {
-        self.last_error.add(text);
+        let masked = self.secrets.mask(text.to_owned());
+        self.last_error.add(&masked);
         self.level = Level::Warning;
-        let logged = RealEvent::Logged { level: self.level, text: text.to_owned() };
+        let logged = RealEvent::Logged { level: self.level, text: masked };
         self.events.extend([logged, RealEvent::Printed(text.to_owned())].map(NodeEvent::Real));
     }
 

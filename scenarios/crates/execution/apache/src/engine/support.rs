@@ -9,6 +9,7 @@ use machine::{Duration, JvmFault};
 use report::not_simulated::NotSimulated;
 use report::rule::Rule;
 use scenario::action::ActionKind;
+use scenario::application_secrets::expand_variables;
 use scenario::cluster_query::NodeState;
 use scenario::condition::{Condition, NumericExpr, Predicate};
 use scenario::plan::{Plan, PlannedStep, Trigger};
@@ -23,6 +24,7 @@ use crate::error::LaunchError;
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 
 pub fn check(plan: &Plan, cluster: &Cluster) -> Result<(), LaunchError> {
+    check_variables(plan, cluster)?;
     let mut found = unsupported_setup(plan, cluster);
     let has_version_1 = needs_transaction_version_1(plan, cluster);
     for mut client in client_configs(plan, cluster) {
@@ -55,6 +57,24 @@ pub fn check(plan: &Plan, cluster: &Cluster) -> Result<(), LaunchError> {
     Err(LaunchError::new(
         message,
         "use `--engine model`; docs/reference/apache-engine.md lists the limits",
+    ))
+}
+
+/// Fails if an `{env:NAME}` in a program or a client property has no value.
+fn check_variables(plan: &Plan, cluster: &Cluster) -> Result<(), LaunchError> {
+    let mut unset = Vec::from_iter(plan.tools().filter_map(|tool| tool.program().unset_variable()));
+    unset.extend(plan.java_clients.iter().filter_map(|client| client.program.unset_variable()));
+    for client in client_configs(plan, cluster) {
+        let (producer, consumer) = clients::parts_of(&client);
+        let of_producer = producer.into_iter().flat_map(|part| part.written_properties.values());
+        let of_consumer = consumer.into_iter().flat_map(|part| part.written_properties.values());
+        unset
+            .extend(of_producer.chain(of_consumer).filter_map(|text| expand_variables(text).err()));
+    }
+    let Some(name) = unset.first() else { return Ok(()) };
+    Err(LaunchError::new(
+        format!("{}: the environment variable {name} is not set", plan.scenario),
+        "set it to the secret that the scenario refers to",
     ))
 }
 

@@ -232,7 +232,7 @@ pub fn deploy(
         deployment.clients.push(node);
     }
     for client in &plan.java_clients {
-        deployment.add_java_program(&client.id, &client.program);
+        deployment.add_java_program(&client.id, &client.program.expanded());
         // Its Kafka requests are observed, but not the topics that it changes through ZooKeeper.
         deployment.history.has_guests |= !deployment.servers.is_empty();
     }

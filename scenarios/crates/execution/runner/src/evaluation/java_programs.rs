@@ -7,6 +7,7 @@ use machine::{Instant, SortedMap};
 use report::failure_id::FailureReason;
 use report::run::ExpectationStatus::{Held, NotEvaluated, Violated};
 use report::run::{Expectation, ExpectationKind};
+use scenario::application_secrets::Secrets;
 use scenario::java::JavaProgram;
 use world::NodeId;
 
@@ -23,6 +24,8 @@ pub(crate) struct ProgramResults(SortedMap<NodeId, ProgramResult>);
 #[derive(Default)]
 struct ProgramResult {
     output: String,
+    /// The program's secrets, once it has printed something.
+    secrets: Secrets,
     exits: Vec<ProgramExit>,
     /// The last incarnation that began to shut down by itself, and when.
     shutdown: Option<(u64, Instant)>,
@@ -48,7 +51,13 @@ impl ProgramResults {
         let at = deployment.history.now;
         match event {
             RealEvent::Printed(line) => {
-                self.0.entry(node).or_default().output.extend([line.as_str(), "\n"]);
+                let result = self.0.entry(node).or_default();
+                if result.output.is_empty()
+                    && let Some(program) = deployment.java_programs.get(&node)
+                {
+                    result.secrets = Secrets::of_java(program);
+                }
+                result.output.extend([line.as_str(), "\n"]);
             }
             RealEvent::ShutdownBegan => {
                 let incarnation = deployment.world.incarnation(node);
@@ -88,7 +97,9 @@ impl ProgramResults {
             let mut result = self.0.remove(node).unwrap_or_default();
             result.is_running_at_end = world.machine(*node).is_some();
             result.shutdown.take_if(|(incarnation, _)| *incarnation != world.incarnation(*node));
+            let secrets = Secrets::of_java(program);
             for ProgramCheck { claim, failure } in result.checks(program, end) {
+                let claim = secrets.mask(claim);
                 let condition = format!("{} {claim}", world.name_of(*node));
                 let (status, explanation) = match failure {
                     _ if !has_run => (NotEvaluated, "the program never started".to_owned()),
@@ -153,8 +164,8 @@ impl ProgramResult {
         // The frames of a stack trace would hide its message.
         let lines = self.output.lines().filter(|line| !line.starts_with("\tat "));
         let lines = lines.rev().map(str::trim).filter(|line| !line.is_empty());
-        let mut quoted =
-            Vec::from_iter(lines.take(QUOTED_LINES_MAX).map(|line| format!("`{line:.200}`")));
+        let lines = lines.take(QUOTED_LINES_MAX).map(|line| self.secrets.mask(line.to_owned()));
+        let mut quoted = Vec::from_iter(lines.map(|line| format!("`{line:.200}`")));
         if quoted.is_empty() {
             return "it printed nothing".to_owned();
         }

@@ -19,6 +19,7 @@ mod plan;
 mod properties;
 #[path = "../../../../input/scenario/tests/it/schema_validator.rs"]
 mod schema_validator;
+mod secrets;
 mod unknowns;
 mod untrusted_files;
 mod up;

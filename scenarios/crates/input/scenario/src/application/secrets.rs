@@ -1,14 +1,19 @@
-//! The secrets in an application's command and environment, and the `{env:NAME}` references that
-//! keep them out of scenario files.
+//! The secrets in the commands, files and environments of a scenario's programs, and the
+//! `{env:NAME}` references that keep them out of scenario files.
 
 use std::ops::Range;
 
-use cluster::secrets::{MASK, find_secrets, find_secrets_in_script, is_secret};
+use cluster::secrets::{
+    MASK, find_secrets, find_secrets_in_file, find_secrets_in_script, is_secret,
+};
 use cluster::shell;
 
 use crate::application::{Application, ProcessOptions};
+use crate::clients::java::JavaProgram;
 
 const REFERENCE_START: &str = "{env:";
+/// Takes the place of an option before the contents of a file.
+const FILE_CONTENTS: &str = "--file-contents";
 /// Secrets of at least this length are masked wherever they appear. A shorter secret is masked only
 /// where it is declared, because it would match unrelated text.
 const SEARCHED_BYTES_MIN: usize = 5;
@@ -32,7 +37,8 @@ pub fn expand_variables(word: &str) -> Result<String, String> {
     Ok(expanded)
 }
 
-/// The secret values that an application has access to.
+/// The secret values that a program has access to.
+#[derive(Default)]
 pub struct Secrets {
     /// The secret values, longest first.
     values: Vec<String>,
@@ -40,11 +46,30 @@ pub struct Secrets {
     variables: Vec<(String, String)>,
 }
 
-/// The settings besides `command` that may contain a secret. Each comes with the option that would
-/// precede it on a command line, which determines how its secrets are recognised.
-fn other_settings(application: &mut Application) -> Vec<(&'static str, &mut String)> {
-    let ProcessOptions { reset, postgres_template, env, security, users, .. } =
-        &mut application.process;
+/// A text that may contain secrets, after the option that precedes it or would precede it on a
+/// command line. The option determines how its secrets are recognised.
+pub(crate) type Argument<'a> = (String, &'a mut String);
+
+fn command_line(words: &mut [String]) -> impl Iterator<Item = Argument<'_>> {
+    let options = [&[String::new()], &*words].concat();
+    options.into_iter().zip(words)
+}
+
+pub(crate) fn property<'a>((name, value): (&String, &'a mut String)) -> Argument<'a> {
+    (format!("--{name}"), value)
+}
+
+pub(crate) fn application_arguments(application: &mut Application) -> Vec<Argument<'_>> {
+    let ProcessOptions {
+        command,
+        reset,
+        postgres_template,
+        env,
+        security,
+        users,
+        dependencies,
+        ..
+    } = &mut application.process;
     let check = application.results.contract.iter_mut().flat_map(|contract| &mut contract.check);
     let scripts = reset
         .iter_mut()
@@ -54,29 +79,62 @@ fn other_settings(application: &mut Application) -> Vec<(&'static str, &mut Stri
     let templates = application.input.samples.iter_mut().chain(&mut application.input.preload);
     let headers = templates.flat_map(|sample| &mut sample.headers);
     let assignments = env.iter_mut().chain(security).chain(headers).map(|entry| ("--env", entry));
-    let template = postgres_template.iter_mut().map(|url| ("--postgres-template", url));
-    scripts
-        .chain(assignments)
-        .chain(users.iter_mut().map(|user| ("--user", user)))
-        .chain(template)
+    let urls = postgres_template.iter_mut().chain(dependencies).map(|url| ("", url));
+    let others =
+        scripts.chain(assignments).chain(users.iter_mut().map(|user| ("--user", user))).chain(urls);
+    command_line(command).chain(others.map(|(option, text)| (option.to_owned(), text))).collect()
+}
+
+pub(crate) fn java_arguments(program: &mut JavaProgram) -> Vec<Argument<'_>> {
+    command_line(&mut program.args)
+        .chain(program.properties.iter_mut().map(property))
+        .chain(program.files.values_mut().map(|text| (FILE_CONTENTS.to_owned(), text)))
+        .chain(program.expect_output.iter_mut().map(|text| (String::new(), text)))
         .collect()
+}
+
+impl JavaProgram {
+    /// The program with the values of its `{env:NAME}` references. A text that refers to a variable
+    /// that is not set stays as it is: see [`Self::unset_variable`].
+    #[must_use]
+    pub fn expanded(&self) -> Self {
+        let mut program = self.clone();
+        for (_, text) in java_arguments(&mut program) {
+            if let Ok(expanded) = expand_variables(text) {
+                *text = expanded;
+            }
+        }
+        program
+    }
+
+    /// The first variable that the program refers to, but that is not set.
+    pub fn unset_variable(&self) -> Option<String> {
+        java_arguments(&mut self.clone()).iter().find_map(|(_, text)| expand_variables(text).err())
+    }
 }
 
 impl Secrets {
     /// The secrets in the application's commands and in the environment of this process.
     pub fn of(application: &Application) -> Self {
+        Self::of_arguments(&application_arguments(&mut application.clone()))
+    }
+
+    /// Like [`Self::of`], for a `java` client or a tool.
+    pub fn of_java(program: &JavaProgram) -> Self {
+        Self::of_arguments(&java_arguments(&mut program.clone()))
+    }
+
+    pub(crate) fn of_arguments(arguments: &[Argument<'_>]) -> Self {
         let variables = std::env::vars_os().filter_map(|(name, value)| {
             Some((name.into_string().ok()?, value.into_string().ok()?))
         });
-        let mut words = application.process.command.clone();
-        for (option, setting) in other_settings(&mut application.clone()) {
-            words.extend([option.to_owned(), setting.clone()]);
-        }
-        let words = words.into_iter().map(|word| expand_variables(&word).unwrap_or(word));
-        Self::new(&words.collect::<Vec<_>>(), variables)
+        Self::new(arguments, variables)
     }
 
-    fn new(words: &[String], environment: impl IntoIterator<Item = (String, String)>) -> Self {
+    fn new(
+        arguments: &[Argument<'_>],
+        environment: impl IntoIterator<Item = (String, String)>,
+    ) -> Self {
         let mut values = Vec::new();
         let mut variables = Vec::new();
         for (name, value) in environment {
@@ -88,8 +146,9 @@ impl Secrets {
                 variables.push((name, value));
             }
         }
-        for (index, word) in words.iter().enumerate() {
-            let ranges = declared_secrets(&words[..index], word);
+        for (option, word) in arguments {
+            let word = expand_variables(word).unwrap_or_else(|_| (*word).clone());
+            let ranges = declared_secrets(option, &word);
             values.extend(ranges.into_iter().map(|range| word[range].to_owned()));
         }
         values.retain(|value| value.len() >= SEARCHED_BYTES_MIN);
@@ -117,14 +176,18 @@ impl Secrets {
 
     /// Masks the secrets in a command line.
     pub fn mask_words(&self, words: &[String]) -> Vec<String> {
-        self.replace(words, &mut |_| MASK.to_owned())
+        let mut words = words.to_vec();
+        for (option, word) in command_line(&mut words) {
+            *word = self.replace(&option, word, &mut |_| MASK.to_owned());
+        }
+        words
     }
 
     /// Replaces each secret with a reference to the environment variable that currently holds it,
     /// or else to a new `REHEARSAL_SECRET_n`.
     /// Returns the names of the variables.
-    pub fn redact(&self, application: &mut Application) -> Vec<String> {
-        let original = format!("{application:?}");
+    pub(crate) fn redact(&self, arguments: Vec<Argument<'_>>) -> Vec<String> {
+        let original = format!("{arguments:?}");
         let mut known = self.variables.clone();
         let mut new_names = (1..)
             .map(|number| format!("REHEARSAL_SECRET_{number}"))
@@ -147,48 +210,49 @@ impl Secrets {
             format!("{REFERENCE_START}{name}}}")
         };
 
-        application.process.command = self.replace(&application.process.command, &mut refer);
-        for (option, setting) in other_settings(application) {
-            *setting = self.replace(&[option.to_owned(), setting.clone()], &mut refer).remove(1);
+        for (option, word) in arguments {
+            *word = self.replace(&option, word, &mut refer);
         }
         variables
     }
 
-    fn replace(&self, words: &[String], with: &mut dyn FnMut(&str) -> String) -> Vec<String> {
-        let mut replaced = Vec::new();
-        for (index, word) in words.iter().enumerate() {
-            let mut ranges = declared_secrets(&words[..index], word);
-            for value in &self.values {
-                ranges.extend(word.match_indices(value).map(|(at, _)| at..at + value.len()));
-            }
-            ranges.sort_by_key(|range| range.start);
-            let mut ranges = ranges.into_iter().peekable();
-            let mut text = String::new();
-            let mut done = 0;
-            while let Some(mut secret) = ranges.next() {
-                while let Some(overlapping) = ranges.next_if(|next| next.start < secret.end) {
-                    secret.end = secret.end.max(overlapping.end);
-                }
-                text += &word[done..secret.start];
-                done = secret.end;
-                text += &with(&word[secret]);
-            }
-            replaced.push(text + &word[done..]);
+    fn replace(&self, option: &str, word: &str, with: &mut dyn FnMut(&str) -> String) -> String {
+        let mut ranges = declared_secrets(option, word);
+        for value in &self.values {
+            ranges.extend(word.match_indices(value).map(|(at, _)| at..at + value.len()));
         }
-        replaced
+        ranges.sort_by_key(|range| range.start);
+        let mut ranges = ranges.into_iter().peekable();
+        let mut text = String::new();
+        let mut done = 0;
+        while let Some(mut secret) = ranges.next() {
+            while let Some(overlapping) = ranges.next_if(|next| next.start < secret.end) {
+                secret.end = secret.end.max(overlapping.end);
+            }
+            text += &word[done..secret.start];
+            done = secret.end;
+            text += &with(&word[secret]);
+        }
+        text + &word[done..]
     }
 }
 
 /// The parts of a word that are recognisable as secrets, from the word itself or from the preceding
 /// option.
-fn declared_secrets(words_before: &[String], word: &str) -> Vec<Range<usize>> {
-    let option = words_before.last().filter(|last| last.starts_with('-') && !last.contains('='));
-    let option = option.map_or("", String::as_str);
+fn declared_secrets(previous: &str, word: &str) -> Vec<Range<usize>> {
+    let option = match previous {
+        // The ZooKeeper shell's `addauth digest USER:PASSWORD`.
+        "digest" => "--user",
+        _ if previous.starts_with('-') && !previous.contains('=') => previous,
+        _ => "",
+    };
     let is_script =
         matches!(option, "-c" | "-ec" | "-euc" | "-exc" | "-lc" | "-xc" | "--reset" | "--results");
 
     let mut ranges = if is_script { find_secrets_in_script(word) } else { find_secrets(word) };
-    if is_secret(option) && !word.starts_with("--") {
+    if option == FILE_CONTENTS {
+        ranges = find_secrets_in_file(word);
+    } else if is_secret(option) && !word.starts_with("--") {
         ranges.clear();
         ranges.push(0..word.len());
     } else if let Some((name, _)) = word.split_once('=')
@@ -216,7 +280,11 @@ fn declared_secrets(words_before: &[String], word: &str) -> Vec<Range<usize>> {
             || text.contains("{bootstrap}")
             || text.strip_prefix('$').is_some_and(is_variable)
     };
-    ranges.retain(|range| !range.is_empty() && !is_reference(&word[range.clone()]));
+    ranges.retain(|range| {
+        // A switch such as `print.key=true` only has the name of a secret.
+        let text = &word[range.clone()];
+        !matches!(text, "" | "true" | "false") && !is_reference(text)
+    });
     ranges
 }
 
@@ -239,6 +307,7 @@ mod tests {
             ("shop pg://me:letmein@db", "shop {env:DB}"),
             ("shop --token p --verbose", "shop --token {env:REHEARSAL_SECRET_1} --verbose"),
             ("shop --user me:pw", "shop --user me:{env:REHEARSAL_SECRET_1}"),
+            ("shop --property print.key=true", "shop --property print.key=true"),
             ("shop --no-password --verbose", "shop --no-password --verbose"),
             ("shop --token {env:T} --pw=$PW", "shop --token {env:T} --pw=$PW"),
             (
@@ -247,11 +316,11 @@ mod tests {
                  http://a:{env:REHEARSAL_SECRET_2}@c",
             ),
         ] {
-            let secrets = Secrets::new(&words(line), environment.clone());
-            let mut application = Application::new("");
-            application.process.command = words(line);
-            secrets.redact(&mut application);
-            assert_eq!(application.process.command.join(" "), expected);
+            let mut command = words(line);
+            let arguments = Vec::from_iter(command_line(&mut command));
+            let secrets = Secrets::new(&arguments, environment.clone());
+            secrets.redact(arguments);
+            assert_eq!(command.join(" "), expected);
             assert_eq!(secrets.mask("key=17 letmein hunter2".to_owned()), "key=17 ****** ******");
         }
     }
@@ -259,7 +328,7 @@ mod tests {
     #[test]
     fn option_values_with_spaces_are_masked() {
         let command = ["shop", "--password=a b"].map(str::to_owned);
-        assert_eq!(Secrets::new(&command, []).mask_words(&command)[1], "--password=******");
+        assert_eq!(Secrets::new(&[], []).mask_words(&command)[1], "--password=******");
     }
 
     #[test]
@@ -271,7 +340,7 @@ mod tests {
         redacted.process.reset = Some(reset);
         redacted.process.env = words("TOKEN=abc A=b");
         redacted.process.users = words("me:pw");
-        Secrets::new(&command, []).redact(&mut redacted);
+        Secrets::new(&[], []).redact(application_arguments(&mut redacted));
         assert_eq!(redacted.process.env, ["TOKEN={env:REHEARSAL_SECRET_3}", "A=b"]);
         assert_eq!(redacted.process.users, ["me:{env:REHEARSAL_SECRET_4}"]);
         assert_eq!(

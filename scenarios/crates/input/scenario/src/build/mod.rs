@@ -193,7 +193,8 @@ impl TryFrom<Builder> for Scenario {
 
     /// Reports any errors in the builder's arguments. The scenario as a whole still has to be
     /// checked.
-    fn try_from(builder: Builder) -> Result<Self, ScenarioError> {
+    fn try_from(mut builder: Builder) -> Result<Self, ScenarioError> {
+        builder.scenario.mask_settings();
         if builder.errors.is_empty() { Ok(builder.scenario) } else { Err(builder.errors.into()) }
     }
 }

@@ -55,6 +55,10 @@ impl ClientProperties {
         self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&String, &mut String)> {
+        self.0.iter_mut()
+    }
+
     /// The names and values of the properties that are not in `simulated`.
     pub fn other_than(&self, simulated: &[ClientProperty]) -> impl Iterator<Item = (&str, &str)> {
         self.iter().filter(|(name, _)| simulated.iter().all(|property| property.name != *name))

@@ -81,7 +81,7 @@ pub struct Tool {
 
 impl Tool {
     pub fn program(&self) -> JavaProgram {
-        let mut program = self.invocation.clone();
+        let mut program = self.invocation.expanded();
         program.main = main_classes(&self.name).join(" ");
         program.expect_exit.get_or_insert(0);
         if self.name == "zookeeper-shell" {

@@ -9,6 +9,7 @@ mod postgres_template;
 mod round_trip;
 mod schema;
 mod schema_validator;
+mod secrets;
 mod typing_errors;
 
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
 //! Tests how `postgres-template` affects an application's outside state and secrets.
 
+use scenario::Scenario;
 use scenario::application::Application;
-use scenario::application_secrets::Secrets;
 
 fn with_template() -> Application {
     let mut application = Application::new("shop");
@@ -22,7 +22,7 @@ fn only_other_real_dependencies_are_outside_state() {
 
 #[test]
 fn the_password_is_redacted() {
-    let mut application = with_template();
-    Secrets::of(&application).redact(&mut application);
-    assert!(!format!("{application:?}").contains("hunter2"));
+    let scenario = Scenario { application: Some(with_template().into()), ..Scenario::default() };
+    let text = scenario.to_toml();
+    assert!(text.contains("postgres-template") && !text.contains("hunter2"), "{text}");
 }
