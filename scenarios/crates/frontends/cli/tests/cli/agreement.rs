@@ -271,6 +271,12 @@ fn check_confirm(file: &str, playground: &Playground, expected: &Expected) {
     let recorded = format!("{file}.jsonl");
     fs::write(&recorded, recording.to_string()).expect("the file is written");
     let args = ["confirm", file, "--recorded", &recorded, "--runs", "1", "--skip-unsupported"];
+    if playground.cluster.simulated_errors().next().is_some() {
+        // Real nodes on the wall clock always get valid addresses.
+        let output = rehearsal(&args);
+        assert_eq!(output.code, Some(3));
+        return assert_has(&output.err, &["errors in the cluster files"]);
+    }
     let output = expected.command(&args);
     expected.assert_says_why(&(output.out + &output.err));
     expected.assert_json(&expected.command(&[&args[..], &["--json"]].concat()).out);
