@@ -174,6 +174,8 @@ fn the_seed_determines_a_run_whatever_is_logged() -> Result<(), ScenarioError> {
         || Vec::from_iter(scenario.assert_holds().iter().map(|run| run.fingerprint.clone()));
     let logged = tracing::subscriber::with_default(tracing_subscriber::registry(), fingerprints);
     assert_eq!(logged, fingerprints());
+    // The simulation revision covers this snapshot.
+    insta::assert_snapshot!("fingerprints_of_guests", logged.join("\n"));
     assert_eq!(HashSet::<String>::from_iter(logged).len(), 10);
     Ok(())
 }
