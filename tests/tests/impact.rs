@@ -193,7 +193,7 @@ fn records_that_lose_their_commit_marker_are_lost_although_other_producers_commi
 fn eventful_run() -> Run {
     let rest = "brokers = 3\ntopics = [{ name = 't', replicas = [[1, 3], [2, 3]] }]
         [[clients]]\nid = 'p'\nproduce = { topic = 't' }
-        [[clients]]\nid = 'c'\nconsume = { topic = 't', group = 'g' }
+        [[clients]]\nid = 'c'\nconsume = { topic = 't', group-id = 'g' }
         [timeline]\nsteps = [
             { at = '15s', do = 'pause', nodes = 'kafka-1' },
             { at = '20s', do = 'kill', nodes = 'kafka-2' },
