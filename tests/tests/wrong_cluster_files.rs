@@ -16,7 +16,7 @@ fn passes(path: &Path, seed: u64) -> Result<(), String> {
     if !cluster.findings.iter().any(|finding| finding.severity == Severity::Error) {
         return Err(format!("{name}: no errors found in the cluster files"));
     }
-    let run = Case::new(&scenario, &cluster, seed).run();
+    let run = Case::new(&scenario, &cluster, seed).ignoring_cluster_files().run();
     match run.verdict {
         Verdict::Pass => Ok(()),
         _ => Err(format!("{name} with seed {seed}:\n{}", problems(&run))),

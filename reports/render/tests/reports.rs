@@ -1,5 +1,6 @@
 //! Tests the text and JSON reports of hand-written runs.
 
+use report::replay::Build;
 use insta::assert_snapshot;
 use render::sweep::by_scenario;
 use render::text;
@@ -16,6 +17,11 @@ use report::time::duration;
 use report::timeline::{Timeline, TimelineEntry, TimelineKind};
 use report::verdict::{Conclusion, Finding};
 use serde_json::json;
+
+/// Keeps the snapshots independent of the current revision.
+fn build() -> Build {
+    Build { version: "1.2.3".to_owned(), simulation: "4f2a".to_owned() }
+}
 
 fn line(at: u64, kind: TimelineKind, node: &str, message: &str) -> TimelineEntry {
     TimelineEntry::new(at, kind, node, locales::Message::verbatim(message))
@@ -50,6 +56,7 @@ fn passed() -> Run {
     let held = expectation("eventually zk.quorum", ExpectationStatus::Held, "came true at 20.401s");
     let conclusion = Conclusion::of(vec![held], true, duration(60_000_000));
     let mut run = Run::new("lose-the-leader".to_owned(), 7, conclusion);
+    run.build = build();
     run.fingerprint = "00a1b2c3d4e5f607".to_owned();
     run.clients = vec![client];
     run.impact.outages = vec![
@@ -132,6 +139,7 @@ fn the_short_report_fits_on_one_screen() {
       20.0 s  client r1 could not use ZooKeeper until the end
 
     Held: 1 expectation; 0 invariants
+    Build: rehearsal 1.2.3, simulation 4f2a
     Replay: rehearsal run lose-the-leader --seed 8
     ");
 }
@@ -236,6 +244,7 @@ fn the_summary_of_many_runs_lists_failures_first() {
     assert_eq!(summary.verdict(), Verdict::Fail);
     assert_snapshot!(by_scenario::render(&summary, &Style::default()), @r"
     FAIL  3 runs: 1 failed, 1 inconclusive, 1 passed; 1 coverage point never reached
+    Build: rehearsal 1.2.3, simulation 4f2a
 
     FAIL  lose-the-leader  seed 8
       zookeeper-epoch-order at 20.000 s: zk-3 had accepted epoch 2 and now has 1
@@ -332,6 +341,7 @@ fn a_report_without_a_cluster_is_only_about_the_guests() {
     let run_with = |findings, is_complete| {
         let conclusion = Conclusion::of(findings, is_complete, duration(0));
         let mut run = Run::new("register".to_owned(), 7, conclusion);
+        run.build = build();
         run.has_guests = true;
         run.has_only_guests = true;
         run.reproduce = "cargo test".to_owned();
@@ -340,7 +350,8 @@ fn a_report_without_a_cluster_is_only_about_the_guests() {
     let run = run_with(Vec::new(), true);
     assert_eq!(
         text::short(&run, &Style::default()),
-        "PASS  register  seed 7\nNo guest failed.\n\nReplay: cargo test\n"
+        "PASS  register  seed 7\nNo guest failed.\n\n\
+         Build: rehearsal 1.2.3, simulation 4f2a\nReplay: cargo test\n"
     );
 
     let open = expectation("always up(a)", ExpectationStatus::NotEvaluated, "");
@@ -354,6 +365,7 @@ fn a_report_without_a_cluster_is_only_about_the_guests() {
     let run = run_with(vec![open, Finding::Violation(panic)], false);
     assert_eq!(
         text::short(&run, &Style::default()),
-        "FAIL  register  seed 7\nGuest failure at 2.000 s: a panicked.\n\nReplay: cargo test\n"
+        "FAIL  register  seed 7\nGuest failure at 2.000 s: a panicked.\n\n\
+         Build: rehearsal 1.2.3, simulation 4f2a\nReplay: cargo test\n"
     );
 }

@@ -241,7 +241,7 @@ impl RunOutput {
                 .for_each(|command| print_command(command));
             self.print_results_of_all_runs();
         } else if args.json {
-            self.print_json_batch();
+            // The object for all runs comes last, because it also covers the errors.
         } else if args.quiet {
             self.print_scenario();
         } else if args.total_runs() > 1 {
@@ -260,18 +260,18 @@ impl RunOutput {
             }
         }
 
-        if !self.errors.is_empty() {
+        if !self.errors.is_empty() && self.batch.why_incomplete().is_none() {
             self.batch.set_incomplete("the command ended with an error".to_owned());
         }
         if let Err(error) = self.jobs.files.reports.write(&self.batch) {
             self.errors.push(error.into());
         }
 
-        if !self.errors.is_empty() {
-            self.errors.iter().for_each(diagnostics::print_error);
-            return Exit::Unusable;
+        self.errors.iter().for_each(diagnostics::print_error);
+        if self.jobs.args.json {
+            self.print_json_batch();
         }
-        Exit::from(&self.batch)
+        if self.errors.is_empty() { Exit::from(&self.batch) } else { Exit::Unusable }
     }
 
     /// Explains the exit code where the output shows only the verdicts of single runs.

@@ -144,7 +144,7 @@ fn a_failure_is_saved_replayed_explained_and_shrunk() {
     std::fs::write(&shrunk, other).expect("the file is writable");
     let changed = rehearsal(&["run", &shrunk, "--twice"]);
     assert_eq!(changed.code, Some(4), "{}", changed.out);
-    assert_has(&changed.err, &["does not match the saved run"]);
+    assert_has(&changed.out, &["differs from the saved run", "does not repeat the saved"]);
 }
 
 /// Each source of randomness has its own RNG stream.

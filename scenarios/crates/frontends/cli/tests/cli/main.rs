@@ -297,6 +297,7 @@ fn a_scenario_that_its_engine_rejects_fails_a_batch_without_aborting_it() {
     let lines = json_lines(&ran.out);
     assert_eq!(lines[0]["verdict"], "pass");
     assert_eq!(lines[1]["file"], saved);
+    assert_eq!(lines[2]["verdict"], "inconclusive");
     let junit = std::fs::read_to_string(junit).expect("the report is written");
     assert_has(&junit, &["errors=\"1\"", "classname=\"not run\" name=\"a\"", "1 run passed"]);
 }
@@ -350,7 +351,7 @@ fn a_failed_assertion_is_reported_as_a_violation() {
     for (args, code, parts) in [
         (&["run", FILE, "--seed", "2"][..], 1, &finding[..]),
         (&["run", FILE, "--seed", "2"], 1, &["--seed 2"]),
-        (&["explain", FILE], 0, &finding),
+        (&["explain", FILE], 1, &finding),
         (&["run", FILE, "--seeds", "1..3"], 1, &["panic", "3 runs"]),
         (&["shrink", FILE, "--save", &shrunk], 1, &finding),
         (&["run", &shrunk], 1, &finding),

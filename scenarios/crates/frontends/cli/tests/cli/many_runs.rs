@@ -61,10 +61,11 @@ fn failures_are_listed_first_with_their_seeds_and_invariants() {
     let (_directory, [good, bad, _]) = scenarios();
     let output = rehearsal(&["run", &good, &bad, "--seeds", "4..6"]);
     assert_eq!((output.code, output.err.as_str()), (Some(1), ""));
+    let build = report::replay::Build::current();
     assert!(
-        output.out.starts_with(
-            "FAIL  6 runs: 3 failed, 3 passed\n\nFAIL  bad  seed 4 and 2 more: 5, 6\n"
-        )
+        output.out.starts_with(&format!(
+            "FAIL  6 runs: 3 failed, 3 passed\nBuild: {build}\n\nFAIL  bad  seed 4 and 2 more: 5, 6\n"
+        )        )
     );
     let again = format!("  Replay: rehearsal run {bad} --seed 4\n");
     assert_has(&output.out, &["first seed", "failures", &again]);
@@ -219,5 +220,5 @@ expect = { sometimes = ["unclean-election"] }
     );
     let output = rehearsal(&["run", &file, "--seeds", "1..2", "--kafka-version", "4.1,4.4"]);
     assert_eq!(output.code, Some(2), "{}{}", output.out, output.err);
-    assert_has(&output.err, &["reached the coverage point `unclean-election`"]);
+    assert_has(&output.out, &["INCONCLUSIVE", "reached the coverage point `unclean-election`"]);
 }
