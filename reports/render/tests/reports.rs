@@ -1,11 +1,11 @@
 //! Tests the text and JSON reports of hand-written runs.
 
-use report::replay::Build;
 use insta::assert_snapshot;
 use render::sweep::by_scenario;
 use render::text;
 use report::batch::Batch;
 use report::known::ViolationKind;
+use report::replay::Build;
 use report::rule::Rule;
 use report::run::{
     AllowedLoss, ClientSummary, ExecutedStep, Expectation, ExpectationKind, ExpectationStatus,

@@ -62,11 +62,9 @@ fn failures_are_listed_first_with_their_seeds_and_invariants() {
     let output = rehearsal(&["run", &good, &bad, "--seeds", "4..6"]);
     assert_eq!((output.code, output.err.as_str()), (Some(1), ""));
     let build = report::replay::Build::current();
-    assert!(
-        output.out.starts_with(&format!(
-            "FAIL  6 runs: 3 failed, 3 passed\nBuild: {build}\n\nFAIL  bad  seed 4 and 2 more: 5, 6\n"
-        )        )
-    );
+    assert!(output.out.starts_with(&format!(
+        "FAIL  6 runs: 3 failed, 3 passed\nBuild: {build}\n\nFAIL  bad  seed 4 and 2 more: 5, 6\n"
+    )));
     let again = format!("  Replay: rehearsal run {bad} --seed 4\n");
     assert_has(&output.out, &["first seed", "failures", &again]);
     let row = |name: &str| {
