@@ -120,7 +120,7 @@ pub fn answer(
 
     // `run` covers only the first seed.
     let has_failed = runs.iter().any(|run| !run.violations.is_empty());
-    answer.verdict = if has_failed { Verdict::Fail } else { run.verdict };
+    answer.verdict = run.verdict.max(Verdict::of(has_failed, !answer.never_started.is_empty()));
     let lost_quorum = run.impact.quorum_outages.iter().find(|outage| !outage.voters.could_elect);
     answer.quorum = lost_quorum.map(incidents::quorum_outage);
     if run.impact.margin.voters == Some(0) {

@@ -411,10 +411,7 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, CommandError> {
         html.write(page)?;
     }
 
-    let mut verdict = match answer.verdict {
-        Verdict::Pass if !answer.never_started.is_empty() => Verdict::Inconclusive,
-        verdict => verdict,
-    };
+    let mut verdict = answer.verdict;
     let mut text = answer.render(&Style::default());
     if let Some(rules) = &rules {
         let runs = [what_if::run_whole(&question, &source, &answer)?];
