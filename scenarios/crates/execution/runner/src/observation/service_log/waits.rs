@@ -31,7 +31,7 @@ fn delays(all: &[waits::Wait], history: &History) -> Vec<Wait> {
     let now = history.now;
     let mut kept: Vec<&waits::Wait> = Vec::new();
     for wait in all.iter().filter(|wait| !wait.is_outage(&history.faults, now)) {
-        // With a long `linger.ms`, every batch has a delay. Only the longest since some time matter.
+        // With a long `linger.ms`, every batch has a delay, but only the longest ones matter.
         while kept.pop_if(|earlier| earlier.length(now) <= wait.length(now)).is_some() {}
         kept.push(wait);
     }
