@@ -9,7 +9,7 @@ use report::run::Verdict;
 use report::style::{Paint, Style};
 
 const PIECES: &str = "a b_c 1 . ) 1. - --- + * ** _ __ ` ``` ~~ ~~~ # > < <i> </p> <!-- & &amp; \" \
-                      [ ] [x](y) ![x](y) [^1] | \\ $ : = é 주 \n \r \t \x1b[2J";
+                      [ ] [x](y) ![x](y) [^1] ]: | \\ $ : = é 주 \n \r \t \x1b[2J";
 
 /// A block, with the words that a reader must see.
 type Sample = (Block, String);

@@ -46,7 +46,9 @@ fn row(cells: Vec<Option<&Text>>) -> String {
 fn inline(text: &Text) -> String {
     let mut markdown = spans(text);
     if let Some(file) = &text.link {
-        markdown = format!("[{markdown}]({file})");
+        // At the start of a line, code with `]:` would turn the link into a hidden definition.
+        let space = if markdown.contains("]:") { "&#32;" } else { "" };
+        markdown = format!("{space}[{markdown}]({file})");
     }
     if matches!(text.paint, Paint::Failure | Paint::Bold) && !markdown.is_empty() {
         markdown = format!("**{markdown}**");

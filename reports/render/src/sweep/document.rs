@@ -134,7 +134,7 @@ fn add_group(document: &mut Document, batch: &Batch, title: &str, text: &str, gr
         0 => "all runs".to_owned(),
         count => pluralize(count, "run", "runs"),
     };
-    document.heading(format!("{title}: {runs}"));
+    document.heading(format!("{title}, in {runs}"));
     document.push(Block::Html(strip(batch, group)));
     document.push(Block::Detail(Text::prose(text)));
 }

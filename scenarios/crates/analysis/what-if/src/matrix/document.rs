@@ -244,7 +244,7 @@ impl ToleranceMatrix {
             document.heading("Recommended fixes (simulated together; save them with --fix DIR)");
         }
         for (number, fix) in (1..).zip(&self.fixes) {
-            document.push(Block::Step(number, fix.describe().into()));
+            document.push(Block::Step(number, Text::prose(fix.describe())));
             document.push(facts([
                 (Label::Before, fix.before.clone()),
                 (Label::After, fix.after.clone()),
