@@ -78,7 +78,8 @@ impl Original {
         let engines = self.apache.as_ref().zip(run.apache.as_ref());
         let cause = match (&self.build, engines) {
             (None, _) => format!(
-                "The file names no build, so rehearsal 0.2.0 saved it, and this is {}",
+                "Like all files of rehearsal 0.2.0, the file does not name its build, so the \
+                 simulator may have changed. This is {}",
                 run.build
             ),
             (Some(build), _) if !build.simulates_alike() => {
@@ -91,11 +92,10 @@ impl Original {
                 if self.may_have_other_inputs
                     || engines.is_some_and(|(saved, now)| !saved.starts_like(now)) =>
             {
-                let cause = "the scenario, its cluster or your code has changed";
-                return (
-                    Replay::InputsChanged,
-                    format!("{differs}, because {cause} since {build} saved it"),
-                );
+                let cause = "so the scenario, its cluster or your code has changed";
+                let message =
+                    format!("{differs}. It was saved with the same simulator ({build}), {cause}");
+                return (Replay::InputsChanged, message);
             }
             (Some(build), _) => format!(
                 "The scenario and the simulation revision are the same as when {build} saved it, \
