@@ -1,4 +1,4 @@
-# A tag like v0.2.0 makes a draft release with binaries, wheels and checksums. Nothing is uploaded to
+# A tag like v0.3.0 makes a draft release with binaries, wheels and checksums. Nothing is uploaded to
 # crates.io or PyPI; see CONTRIBUTING.md.
 name: Release
 
