@@ -6,8 +6,6 @@
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use runner::Case;
-use runner::RunObserver;
-use scenario::plan;
 
 /// Simulates an ensemble of `servers` nodes with the given clients for `seconds`.
 fn simulate(servers: u32, seconds: u32, clients: &str) {

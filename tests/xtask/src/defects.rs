@@ -27,11 +27,11 @@ use cluster::Cluster;
 use explore::chaos::ChaosSource;
 use explore::parallel::{self, cores};
 use runner::Case;
-use runner::{RunObserver, invariant_list};
+use runner::invariant_list;
+use scenario::Scenario;
 use scenario::kafka_variant::KafkaVariant;
 use scenario::mechanisms::{MechanismOverrides, deviations};
 use scenario::parse_seeds;
-use scenario::{Scenario, plan};
 use serde::{Deserialize, Serialize};
 
 use tests::defects::{BASELINE_RELEASE, FailingScenario, INJECTED, declared_bugs, kafka_baseline};

@@ -166,8 +166,7 @@ mod tests {
 
     #[test]
     fn runs_with_a_gap_between_segments_are_counted() {
-        let mut impact = Impact::default();
-        impact.had_log_gap = true;
+        let impact = Impact { had_log_gap: true, ..Impact::default() };
         let mut counts = ImpactCounts::default();
         counts.add(7, &ImpactDigest::from(&impact));
         let line = "1 run had a gap between segments, where Kafka can lose records (first: seed 7)";

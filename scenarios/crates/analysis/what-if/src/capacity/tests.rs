@@ -7,7 +7,6 @@ use proptest::prelude::*;
 use proptest::sample::subsequence;
 use report::run::Run;
 use runner::Case;
-use runner::RunObserver;
 
 use super::{CapacityInputs, LoadModel, WriteRate};
 use crate::source::{SourceCluster, source_of_files, source_of_toml};

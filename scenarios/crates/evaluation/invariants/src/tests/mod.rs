@@ -130,7 +130,7 @@ impl InvariantHarness {
         let losses = self.invariants.permissible_losses();
         let losses = losses
             .iter()
-            .map(|(invariant, loss)| (invariant.invariant.id, loss.cause, loss.records));
+            .map(|(invariant, loss)| (invariant.invariant.id.as_str(), loss.cause, loss.records));
         assert_eq!(losses.collect::<Vec<_>>(), expected);
     }
 
