@@ -21,6 +21,8 @@ pub mod diagnosis;
 pub mod diagnostic_code;
 #[warn(missing_docs)]
 pub mod failure_id;
+#[warn(missing_docs)]
+mod finding;
 pub mod finding_code;
 #[warn(missing_docs)]
 pub mod impact;

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::run::{Expectation, ExpectationStatus, InconclusiveKind, InconclusiveReason, Violation};
+use crate::finding::{
+    Expectation, ExpectationStatus, InconclusiveKind, InconclusiveReason, Violation,
+};
 use crate::style::{Paint, format_seconds};
 
 /// The overall result of a run, from best to worst.
@@ -199,10 +201,10 @@ fn withdraw_failures(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::finding::ExpectationKind;
     use crate::finding_code::FindingCode;
     use crate::known::ViolationKind;
     use crate::rule::Rule;
-    use crate::run::ExpectationKind;
 
     fn verdict(is_complete: bool, findings: &[Finding]) -> Verdict {
         let conclusion = Conclusion::of(findings.to_vec(), is_complete, Duration::ZERO);

@@ -8,12 +8,12 @@ use report::metrics::Metrics;
 use report::run::{Outage, Run};
 use report::run_data;
 use report::time::Micros;
-use report::verdict::Finding;
 use scenario::Scenario;
 use scenario::plan::{Plan, make_plan};
 
 use crate::deploy::{Deployment, Processes};
 use crate::engine::{Engine, on_new_thread};
+use crate::evaluation::case_inputs::CaseInputs;
 use crate::evaluation::cluster_files;
 use crate::evaluation::saved_run::Original;
 use crate::interactive::InteractiveRun;
@@ -32,14 +32,6 @@ pub struct Case<'c> {
     cluster: &'c Cluster,
     engine: Engine,
     inputs: CaseInputs,
-}
-
-/// What the verdict must cover besides the events of the run.
-#[derive(Clone, Default)]
-pub(crate) struct CaseInputs {
-    pub findings: Vec<Finding>,
-    /// Set if the run is the replay of a saved run.
-    pub original: Option<Original>,
 }
 
 impl<'c> Case<'c> {

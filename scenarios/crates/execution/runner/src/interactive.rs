@@ -8,7 +8,7 @@ use report::not_simulated::NotSimulated;
 use report::run::Run;
 use scenario::plan::PlannedStep;
 
-use crate::case::CaseInputs;
+use crate::evaluation::case_inputs::CaseInputs;
 use crate::observation::cluster_view::ClusterView;
 use crate::runner::{FinalReadBack, Runner};
 use crate::steps::schedule::ScheduledAction;

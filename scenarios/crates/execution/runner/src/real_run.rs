@@ -13,8 +13,8 @@ use report::run::{InconclusiveKind, Run};
 use report::verdict::Finding;
 use world::{Fault, NodeId};
 
-use crate::case::CaseInputs;
 use crate::deploy::Deployment;
+use crate::evaluation::case_inputs::CaseInputs;
 use crate::observation::cluster_view::SimWorldQuery;
 use crate::runner::{FinalReadBack, Runner, StepOutcome};
 

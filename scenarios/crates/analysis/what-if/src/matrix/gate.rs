@@ -7,8 +7,9 @@ use kafka_wire::topic_names::TRANSACTION_STATE;
 use render::document::{Block, Text};
 use report::run::Verdict;
 use report::style::{Paint, Style, first_names, pluralize};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
+pub use super::baseline::Weakness;
 use super::document::{USE_ALL, facts, new_document};
 use super::label::Label;
 use super::verdict::seconds;
@@ -18,47 +19,6 @@ use super::{Column, ImpactLevel, Prominence, SubjectKind, ToleranceMatrix, Unit}
 /// as a count.
 const LISTED_LOSSES_MAX: usize = 3;
 const LISTED_IMPACTS_MAX: usize = 5;
-
-/// The impact of one failure type on one subject (a topic or service). Partitions are counted but
-/// not identified, so moving a weakness to another broker does not change the baseline.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Weakness {
-    /// The failure type, such as `any zone`.
-    pub losses: String,
-    pub subject: String,
-    /// The number of distinct partitions affected in any way by any of the failures.
-    pub affected: usize,
-    /// This count and the following ones are summed over all failures of the type.
-    pub reject_writes: usize,
-    pub unreadable: usize,
-    pub lose_records: usize,
-    pub give_up_records: usize,
-    pub outage_too_long: usize,
-}
-
-impl Weakness {
-    fn is_same_case(&self, other: &Self) -> bool {
-        self.losses == other.losses && self.subject == other.subject
-    }
-
-    fn is_accepted_by(&self, baseline: &[Self]) -> bool {
-        baseline.iter().any(|known| self.is_within(known))
-    }
-
-    fn is_within(&self, known: &Self) -> bool {
-        // A partition that rejected writes in the baseline may now recover after a long outage or
-        // after failed deliveries. That is an improvement, so it must not count as a new weakness.
-        let fixed = known.reject_writes.saturating_sub(self.reject_writes);
-        self.is_same_case(known)
-            && self.affected <= known.affected
-            && self.reject_writes <= known.reject_writes
-            && self.unreadable <= known.unreadable
-            && self.lose_records <= known.lose_records
-            && self.give_up_records <= known.give_up_records + fixed
-            && self.outage_too_long <= known.outage_too_long + fixed
-    }
-}
 
 #[derive(Clone, Debug, Serialize)]
 pub struct BaselineCheck {

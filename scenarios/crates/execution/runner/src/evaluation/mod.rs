@@ -1,5 +1,6 @@
 //! Evaluates the invariants and the expectations, and finds the reasons for an inconclusive run.
 
+pub(crate) mod case_inputs;
 pub(crate) mod cluster_files;
 pub(crate) mod declared_topics;
 pub(crate) mod evaluator;

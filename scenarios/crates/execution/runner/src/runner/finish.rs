@@ -1,8 +1,8 @@
 //! Ends a run: collects the findings of all its parts, and describes it.
 
 use super::{FinalReadBack, Runner, VIOLATIONS_MAX};
-use crate::case::CaseInputs;
 use crate::deploy::Deployment;
+use crate::evaluation::case_inputs::CaseInputs;
 use crate::evaluation::evaluator::Evaluation;
 use crate::evaluation::verdict;
 use crate::observation::impact;
