@@ -138,7 +138,7 @@ pub fn answer(
     }
 
     // The fingerprint lets a replay detect that the files now describe a different cluster.
-    let scenario = record::saved(scenario, first, Some(run.fingerprint), None);
+    let scenario = record::saved(scenario, &cluster, first, Some(run.fingerprint), None);
     answer.scenario =
         format!("{}{}", answer.as_comment(&question.command_line), scenario.to_toml());
     Ok(answer)

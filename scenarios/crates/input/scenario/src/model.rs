@@ -56,7 +56,7 @@ pub struct Scenario {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SavedBy {
     pub build: report::replay::Build,
-    /// The [digest](crate::record::digest) of the scenario, which shows whether it was edited.
+    /// The [digest](crate::record::digest) of the inputs, which shows whether they have changed.
     pub digest: String,
 }
 

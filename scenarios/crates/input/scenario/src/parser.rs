@@ -239,7 +239,8 @@ pub(crate) fn read(
 fn read_saved_by(fields: &mut TableReader<'_>) -> Option<SavedBy> {
     let version = fields.required_text("rehearsal", "The release, such as 0.3.0");
     let simulation = fields.required_text("simulation", "The simulation revision");
-    let digest = fields.required_text("digest", "A hash of the scenario as it was saved");
+    let digest =
+        fields.required_text("digest", "A hash of the scenario and its cluster as they were saved");
     let build = Build { version: version?.value, simulation: simulation?.value };
     Some(SavedBy { build, digest: digest?.value })
 }

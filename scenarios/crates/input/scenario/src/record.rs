@@ -8,8 +8,10 @@ use report::apache_build::ApacheBuild;
 use report::replay::Build;
 use report::run::Run;
 
+use crate::Located;
 use crate::cluster::kafka_variant::KafkaVariant;
 use crate::cluster::section::{ServerLists, ServerSource};
+use crate::expect::Expectations;
 use crate::model::SavedBy;
 use crate::syntax::table_reader::toml_string;
 use crate::target_cluster::cluster_files;
@@ -19,18 +21,26 @@ use crate::{Scenario, ScenarioError};
 /// as `scenario`, or from `imported` if the run used those instead.
 pub fn record(scenario: &Scenario, cluster: &Cluster, run: &Run, imported: &[PathBuf]) -> Scenario {
     let fingerprint = if run.is_reproducible() { Some(run.fingerprint.clone()) } else { None };
-    saved(standalone(scenario, cluster, imported), run.seed, fingerprint, run.apache.clone())
+    saved(
+        standalone(scenario, cluster, imported),
+        cluster,
+        run.seed,
+        fingerprint,
+        run.apache.clone(),
+    )
 }
 
 /// Marks a scenario as the run that this build has produced with `seed`.
 pub fn saved(
     scenario: Scenario,
+    cluster: &Cluster,
     seed: u64,
     fingerprint: Option<String>,
     apache: Option<ApacheBuild>,
 ) -> Scenario {
-    let saved_by = Some(SavedBy { build: Build::current(), digest: digest(&scenario) });
-    Scenario { seed: Some(seed), fingerprint, saved_by, apache, ..scenario }
+    let scenario = Scenario { seed: Some(seed), ..scenario };
+    let saved_by = Some(SavedBy { build: Build::current(), digest: digest(&scenario, cluster) });
+    Scenario { fingerprint, saved_by, apache, ..scenario }
 }
 
 /// The scenario without the keys that identify a saved run.
@@ -38,13 +48,55 @@ pub fn unsaved(scenario: Scenario) -> Scenario {
     Scenario { seed: None, fingerprint: None, saved_by: None, apache: None, ..scenario }
 }
 
-/// A hash of what a scenario's runs depend on. It covers neither the layout of its file, nor its
-/// secrets, nor other files.
-pub fn digest(scenario: &Scenario) -> String {
-    let text = saved_text(&Scenario { description: String::new(), ..unsaved(scenario.clone()) });
-    let lines = text.split_inclusive('\n').filter(|line| !line.starts_with('#'));
-    let hash = twox_hash::XxHash3_64::oneshot(lines.collect::<String>().as_bytes());
-    format!("{:08x}", hash >> 32)
+/// A hash of what the events of a scenario's run depend on, apart from the user's own code. An edit
+/// that leaves it equal, such as another name or expectation, cannot explain another fingerprint.
+pub fn digest(scenario: &Scenario, cluster: &Cluster) -> String {
+    // Only these expectations can end a run early.
+    let Expectations { recovery, recovery_phase, known, allows_metadata_loss, .. } =
+        scenario.expect.clone();
+    let essence = Scenario {
+        name: Located::default(),
+        description: String::new(),
+        seed: scenario.seed,
+        expect: Expectations {
+            recovery,
+            recovery_phase,
+            known,
+            allows_metadata_loss,
+            ..Expectations::default()
+        },
+        ..unsaved(scenario.clone())
+    };
+    let mut text = essence.to_toml();
+    // The comment about secrets is only there while the scenario still contains them.
+    text = text.split_inclusive('\n').filter(|line| !line.starts_with('#')).collect();
+    if scenario.build_cluster(None).as_ref() != Some(cluster) {
+        text += &contents(cluster);
+    }
+    format!("{:08x}", twox_hash::XxHash3_64::oneshot(text.as_bytes()) >> 32)
+}
+
+/// Everything in an imported cluster, except where it was defined. Its secrets are already masked.
+fn contents(cluster: &Cluster) -> String {
+    let text = format!(
+        "{:?}",
+        Cluster {
+            findings: Vec::new(),
+            unknowns: Vec::new(),
+            ignored_settings: Vec::new(),
+            source_files: Default::default(),
+            import_options: Default::default(),
+            ..cluster.clone()
+        }
+    );
+    let parts = text.split("Location { path: ").enumerate();
+    parts
+        .map(
+            |(index, part)| {
+                if index == 0 { part } else { part.split_once(" }").map_or(part, |(_, rest)| rest) }
+            },
+        )
+        .collect()
 }
 
 /// The text to write when a scenario is saved. Settings that the saved scenario omits because they

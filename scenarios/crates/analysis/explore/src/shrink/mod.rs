@@ -192,14 +192,16 @@ pub fn shrink_on(
     shrinker.remove_names();
     shrinker.remove_unneeded_expectations();
 
-    let Shrinker { best, violation, fingerprint, apache, runs, .. } = shrinker;
+    let Shrinker { target, best, violation, fingerprint, apache, runs, .. } = shrinker;
     assert!(best.steps.len() <= steps_before, "shrinking never adds a step");
     let steps = (steps_before, best.steps.len());
     let mut description = format!("{}: {}", violation.invariant, violation.message);
     if let Some(issue) = violation.kind.known() {
         description += &format!(" (known: {})", issue.name);
     }
-    let scenario = record::saved(Scenario { description, ..best }, seed, Some(fingerprint), apache);
+    let cluster = target.resolve(&best)?;
+    let scenario =
+        record::saved(Scenario { description, ..best }, &cluster, seed, Some(fingerprint), apache);
     Ok(ShrunkScenario { scenario, violation, steps, runs, saved_run: first.saved_run })
 }
 

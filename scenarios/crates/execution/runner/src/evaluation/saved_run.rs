@@ -13,7 +13,7 @@ pub(crate) struct Original {
     fingerprint: String,
     build: Option<Build>,
     apache: Option<ApacheBuild>,
-    /// Whether the scenario was edited, or has inputs that its digest does not cover.
+    /// Whether the scenario or its cluster has changed, or the run has the user's own code.
     pub may_have_other_inputs: bool,
 }
 
@@ -27,10 +27,9 @@ impl Original {
         let fingerprint = scenario.fingerprint.clone()?;
         let saved_by = scenario.saved_by.as_ref();
         let may_have_other_inputs = saved_by
-            .is_some_and(|saved| saved.digest != record::digest(scenario))
+            .is_some_and(|saved| saved.digest != record::digest(scenario, cluster))
             || !scenario.guests.is_empty()
-            || scenario.application.is_some()
-            || scenario.build_cluster(None).as_ref() != Some(cluster);
+            || scenario.application.is_some();
         Some(Self {
             fingerprint,
             build: saved_by.map(|saved| saved.build.clone()),
@@ -98,7 +97,7 @@ impl Original {
                 return (Replay::InputsChanged, message);
             }
             (Some(build), _) => format!(
-                "The scenario and the simulation revision are the same as when {build} saved it, \
+                "The inputs and the simulation revision are the same as when {build} saved it, \
                  so the fingerprint was edited, or this machine simulates differently"
             ),
         };

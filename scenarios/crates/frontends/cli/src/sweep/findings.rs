@@ -104,7 +104,7 @@ impl<'a> Findings<'a> {
         let apache = engine.prepare(loaded.case(run.seed).plan(), cluster)?;
         let mut scenario = record::standalone(scenario, cluster, self.sweep.target.files());
         scenario.description = id.to_owned();
-        Ok(record::saved(scenario, run.seed, Some(run.fingerprint.clone()), apache))
+        Ok(record::saved(scenario, cluster, run.seed, Some(run.fingerprint.clone()), apache))
     }
 
     fn save(&mut self, name: &str, scenario: &Scenario) -> Result<PathBuf, CommandError> {

@@ -61,6 +61,8 @@ enum Saved {
     ByOldRelease,
     /// The fingerprint and the simulation revision differ.
     ByOtherSimulator,
+    /// The fingerprint differs, although nothing has changed but an expectation.
+    OnOtherMachine,
     /// The user has changed the duration since.
     ThenEdited,
 }
@@ -83,7 +85,14 @@ impl Input {
     fn all() -> Vec<Self> {
         use {Files as F, Saved as S, Timeline as T};
         let mut all = Vec::new();
-        for saved in [S::No, S::Identical, S::ByOldRelease, S::ByOtherSimulator, S::ThenEdited] {
+        for saved in [
+            S::No,
+            S::Identical,
+            S::ByOldRelease,
+            S::ByOtherSimulator,
+            S::OnOtherMachine,
+            S::ThenEdited,
+        ] {
             for files in [F::None, F::Correct, F::WithError, F::WithUnknown] {
                 for timeline in [T::AsExpected, T::UnmetExpectation, T::StepWithoutEffect] {
                     for has_unreachable_point in [false, true] {
@@ -97,7 +106,10 @@ impl Input {
 
     /// The result of the first `seeds` seeds.
     fn expected(self, seeds: u64) -> Expected {
-        let is_stale = matches!(self.saved, Saved::ByOldRelease | Saved::ByOtherSimulator);
+        let is_stale = matches!(
+            self.saved,
+            Saved::ByOldRelease | Saved::ByOtherSimulator | Saved::OnOtherMachine
+        );
         let reasons = [
             (self.files == Files::WithError, Fail, "K06"),
             (self.timeline == Timeline::UnmetExpectation, Fail, "expect"),
@@ -163,6 +175,10 @@ impl Input {
             Saved::ByOtherSimulator => {
                 document["fingerprint"] = toml_edit::value(OTHER_FINGERPRINT);
                 document["saved-by"]["simulation"] = toml_edit::value("00000000");
+            }
+            Saved::OnOtherMachine => {
+                document["fingerprint"] = toml_edit::value(OTHER_FINGERPRINT);
+                document["expect"]["max-outage"] = toml_edit::value("5s");
             }
             Saved::ThenEdited => document["duration"] = toml_edit::value("12s"),
         }
@@ -362,6 +378,21 @@ fn problems(input: Input) -> usize {
 #[test]
 fn all_front_ends_agree_on_each_kind_of_problem() {
     Input::all().into_iter().filter(|input| problems(*input) <= 1).for_each(check);
+}
+
+#[test]
+fn a_saved_run_knows_whether_its_cluster_files_have_changed() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let (files, timeline, saved) = (Files::Correct, Timeline::AsExpected, Saved::OnOtherMachine);
+    let file =
+        Input { files, timeline, has_unreachable_point: false, saved }.write(directory.path());
+    let replay = || json_lines(&rehearsal(&["run", &file, "--json"]).out)[0]["saved_run"].clone();
+    let compose = directory.path().join("compose.yml");
+    fs::write(&compose, format!("# Only a comment.\n{COMPOSE}")).expect("the file is written");
+    assert_eq!(replay()["replay"], "simulator-changed");
+    let setting = "      KAFKA_REPLICA_LAG_TIME_MAX_MS: 9000\n";
+    fs::write(&compose, format!("{COMPOSE}{setting}")).expect("the file is written");
+    assert_eq!(replay()["replay"], "inputs-changed");
 }
 
 #[test]
