@@ -10,6 +10,7 @@ use super::{
 };
 
 pub(super) const TITLE: &str = "Fault-tolerance analysis";
+const UNKNOWN_SETTING: &str = "this result assumes a value for a setting that is unknown.";
 pub(super) const USE_ALL: &str = " (use --all to list them)";
 /// The maximum number of affected topics to list per failure, unless `--all` is given.
 const LISTED_IMPACTS_MAX: usize = 15;
@@ -262,6 +263,9 @@ impl ToleranceMatrix {
 
     pub(super) fn document(&self, view: View<'_>) -> Document {
         let mut document = new_document();
+        if !self.result.is_pass() {
+            document.paragraph(format!("{}: {UNKNOWN_SETTING}", self.result.word()));
+        }
         match (view, self.only_loss()) {
             (View::Terminal { shows_all, .. }, Some(loss)) => {
                 self.add_only_loss(&mut document, loss, shows_all);

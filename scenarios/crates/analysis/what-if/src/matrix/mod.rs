@@ -29,6 +29,10 @@ pub(crate) const DEFAULT_TOPIC: &str = "a-default-topic";
 
 #[derive(Clone, Debug, Serialize)]
 pub struct ToleranceMatrix {
+    /// The analysis states no requirement, so it cannot fail. Like a run, it is inconclusive if it
+    /// depends on a setting whose value is unknown.
+    #[serde(rename = "verdict")]
+    pub result: report::run::Verdict,
     /// A short description, such as `3 controllers, 6 brokers (Kafka 4.1)`.
     pub cluster: String,
     /// How the nodes fail, such as `killed`.

@@ -26,6 +26,7 @@ use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{Duration, SortedMap, SortedSet};
 use render::html;
 use report::finding_code::FindingCode;
+use report::run::Verdict;
 use scenario::ScenarioNames;
 use scenario::client::Acks;
 use scenario::selector::{Role, Selector, matches_pattern};
@@ -405,7 +406,8 @@ impl<'a> ToleranceAnalyzer<'a> {
         let mut tally = ImpactTally::new(cluster, &topics, &assumed, self.options);
         let mut columns = Vec::new();
 
-        let mut inconclusive_reasons = self.unknowns(cluster, &topics, &sets);
+        let (mut inconclusive_reasons, has_unknown_setting) =
+            self.unknowns(cluster, &topics, &sets);
         let mut not_simulated: SortedSet<_> =
             source.approximations().map(ToString::to_string).collect();
         let mut seen = SortedSet::new();
@@ -482,14 +484,21 @@ impl<'a> ToleranceAnalyzer<'a> {
             warnings: self.warnings(cluster),
             not_simulated: not_simulated.into_iter().collect(),
             assumptions,
+            result: Verdict::of(false, has_unknown_setting),
             inconclusive_reasons,
             runs: self.runs,
             seeds: self.question.seeds.clone().count(),
         })
     }
 
-    /// Describes the unknowns that could change the result of these failures.
-    fn unknowns(&self, cluster: &Cluster, topics: &[Topic], sets: &[LossSet]) -> Vec<String> {
+    /// Describes the unknowns that could change the result of these failures. Also returns whether
+    /// a setting is among them.
+    fn unknowns(
+        &self,
+        cluster: &Cluster,
+        topics: &[Topic],
+        sets: &[LossSet],
+    ) -> (Vec<String>, bool) {
         let voters = cluster.voters();
         let is_voter = Vec::from_iter(cluster.nodes().map(|(name, _)| voters.contains(&name)));
         let mut lost = sets.iter().flat_map(|set| &set.losses).flat_map(|loss| &loss.nodes);
@@ -506,13 +515,16 @@ impl<'a> ToleranceAnalyzer<'a> {
                 || cluster.clients.producer.contains_key("delivery.timeout.ms"),
         };
         let mut texts = Vec::new();
+        let mut has_setting = false;
         for unknown in cluster.unknowns_for(&scope) {
+            has_setting |=
+                matches!(unknown.fact, Fact::Settings | Fact::Setting(_) | Fact::Topic(_));
             let can_name_topic = unknown.fact == Fact::Topics && !self.options.losses.is_empty();
             let alternative = if can_name_topic { ", or test one `--topic`" } else { "" };
             texts.push(format!("{unknown}{alternative}"));
         }
         texts.dedup();
-        texts
+        (texts, has_setting)
     }
 
     /// Whether the number of a subject's replicas or voters only stands in for an unknown one.

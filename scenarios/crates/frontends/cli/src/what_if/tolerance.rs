@@ -177,8 +177,7 @@ pub fn tolerance(
         if let Some(fixes) = &files.fixes {
             write_fixes(fixes, &tolerance)?;
         }
-        // Without a gate, the analysis states no requirement that could fail.
-        (Verdict::of(false, false), tolerance.render(args.all, &Style::default()))
+        (tolerance.result, tolerance.render(args.all, &Style::default()))
     };
 
     reports.iter().try_for_each(|(destination, text)| destination.write(text))?;

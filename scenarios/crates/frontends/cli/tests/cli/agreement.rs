@@ -337,6 +337,32 @@ fn check_sweep(file: &str, input: Input) {
     expected.assert_json(&expected.command(&["sweep", file, "--seeds", "1..2", "--json"]).out);
 }
 
+/// Every form of `what-if` depends on an unknown setting as a run does.
+#[test]
+fn what_if_agrees_with_run_about_an_unknown_setting() {
+    for files in [Files::Correct, Files::WithUnknown] {
+        let (timeline, saved) = (Timeline::AsExpected, Saved::No);
+        let input = Input { files, timeline, has_unreachable_point: false, saved };
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        input.write(directory.path());
+        let compose = directory.path().join("compose.yml").display().to_string();
+        let markdown = format!("{compose}.md");
+        let expected = input.expected(1);
+        for options in [&["--lose", "k1"][..], &["--lose", "k1", "--markdown", &markdown], &[]] {
+            let args =
+                [&["what-if", &compose, "--topic", "t:1:1", "--seed", "1"], options].concat();
+            let output = expected.command(&args);
+            assert_eq!(
+                output.out.contains("INCONCLUSIVE"),
+                files == Files::WithUnknown,
+                "{}",
+                output.out
+            );
+            expected.assert_json(&expected.command(&[&args[..], &["--json"]].concat()).out);
+        }
+    }
+}
+
 fn check(input: Input) {
     println!("{input:?}");
     let directory = tempfile::tempdir().expect("a temporary directory");
