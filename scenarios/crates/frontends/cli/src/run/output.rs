@@ -193,7 +193,7 @@ impl RunOutput {
     pub fn interrupted(&mut self) {
         let total = self.jobs.args.total_runs();
         self.batch.interrupted(total);
-        if self.jobs.args.compares_variants() {
+        if self.jobs.args.compares_variants() || self.jobs.args.quiet {
             let verdict = self.style.paint(Paint::Warning, "INTERRUPTED");
             let runs = self.batch.runs();
             terminal::print(&format!("{verdict}  these results cover {runs} of {total} runs\n\n"));
@@ -235,11 +235,11 @@ impl RunOutput {
                 .tables
                 .iter()
                 .map(|(name, table)| table.render(&format!("{name}  {seeds}"), &self.style));
+            self.print_results_of_all_runs();
             terminal::print(&tables.collect::<Vec<_>>().join("\n"));
             by_scenario::reproduce_commands(&self.batch)
                 .iter()
                 .for_each(|command| print_command(command));
-            self.print_results_of_all_runs();
         } else if args.json {
             // The object for all runs comes last, because it also covers the errors.
         } else if args.quiet {

@@ -221,9 +221,16 @@ fn combine(args: &SweepArgs) -> Result<Exit, CommandError> {
     }
 
     // A missing shard may hold a failure, so the others alone must not pass.
+    let remark = if shards.len() > 1 {
+        " (the databases differ in their sweep or simulation revision)"
+    } else {
+        ""
+    };
     for ((_, parts), present) in shards {
         if let Some(missing) = (1..=parts).find(|part| !present.contains(part)) {
-            batch.set_incomplete(format!("shard {missing}/{parts} is missing or unfinished"));
+            batch.set_incomplete(format!(
+                "shard {missing}/{parts} is missing or unfinished{remark}"
+            ));
         }
     }
 
