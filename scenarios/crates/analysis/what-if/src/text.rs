@@ -36,7 +36,7 @@ impl Answer {
         let mut document = new_document();
         document.push(Block::Heading(1, self.question_text().into()));
         if !self.verdict.is_pass() {
-            document.paragraph(format!("{}: see the warnings below.", self.verdict.word()));
+            document.paragraph(self.verdict.word().to_owned());
         }
         document.paragraph(self.summary());
         document.paragraph(cluster);
