@@ -113,8 +113,8 @@ struct Comparison<'a> {
     findings: &'a mut Findings,
 }
 
-/// Reports the settings that the operation weakens or may weaken, and returns those that the runbook
-/// preserves instead. A setting that the request itself changes is not compared.
+/// Reports the settings that the operation weakens or may weaken, and returns those that the
+/// runbook preserves instead. A setting that the request itself changes is not compared.
 pub fn compare(
     request: &PlanRequest,
     cluster: &Cluster,
@@ -250,14 +250,14 @@ impl Comparison<'_> {
                 .zip(decider.value.as_deref())
                 .is_some_and(|(former, own)| strength(own) < strength(former))
         });
-        // A higher minimum ISR can stop writes, so that setting must not change in either direction.
+        // A higher minimum ISR can stop writes, so that setting must not rise either.
         let other = arrived.iter().copied().find(|decider| match &decider.value {
             Some(own) => key == MIN_IN_SYNC && own != value,
             None => key == MIN_IN_SYNC || strength(value) > 0,
         });
         let Decider { node, value: own, .. } = weaker.or(other)?;
         let hazard = match own.as_deref() {
-            None => format!("the value on {node} would take effect, which the input does not show"),
+            None => format!("the value on {node} would take effect, and it may differ"),
             Some("") => format!("{node} would run without it"),
             Some(own) => format!("the value on {node} would take effect, which is {own}"),
         };

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use explore::runbook::{Operation, Runbook, Safeguard};
 use report::run::Verdict;
-use runner::RunObserver;
+use runner::{Case, RunObserver};
 use scenario::build::{self, Builder, secs};
 use scenario::condition::Condition;
 use what_if::SourceCluster;
@@ -16,25 +16,33 @@ use crate::{OperationReport, PlanOptions, PlanRequest};
 
 type Files = Vec<(String, String)>;
 
-/// The `server.properties` of three brokers and a dedicated controller, with additional lines.
+/// The `server.properties` of three brokers and three dedicated controllers, with additional lines.
 fn server_files(of_brokers: [&str; 3], of_controller: &str) -> Files {
-    let quorum = "controller.quorum.voters=101@c101:9093\ncontroller.listener.names=CONTROLLER";
+    let quorum = "controller.quorum.voters=101@c101:9093,102@c102:9093,103@c103:9093\n\
+                  controller.listener.names=CONTROLLER";
     let mut files = Vec::new();
     for (id, lines) in (1..).zip(of_brokers) {
         let own = format!("node.id={id}\nprocess.roles=broker\nlisteners=PLAINTEXT://k{id}:9092");
         files.push((format!("k{id}/server.properties"), format!("{own}\n{quorum}\n{lines}")));
     }
-    let own = "node.id=101\nprocess.roles=controller\nlisteners=CONTROLLER://c101:9093";
-    files.push(("c101/server.properties".to_owned(), format!("{own}\n{quorum}\n{of_controller}")));
+    for id in 101..=103 {
+        let own =
+            format!("node.id={id}\nprocess.roles=controller\nlisteners=CONTROLLER://c{id}:9093");
+        files.push((
+            format!("c{id}/server.properties"),
+            format!("{own}\n{quorum}\n{of_controller}"),
+        ));
+    }
     files
 }
 
-/// A snapshot of such a cluster, which does not show the controller's settings.
+/// A snapshot of such a cluster, which does not show the controllers' settings.
 fn snapshot(version: &str, settings: &str) -> Files {
     let text = format!(
         "rehearsal-snapshot: 2\nkafka-version: '{version}'\nfeatures: {{ metadata.version: 20 }}\n\
          brokers: [{{ id: 1 }}, {{ id: 2 }}, {{ id: 3 }}]\n\
-         controllers: [{{ id: 101, settings: null }}]\n{settings}\ntopics:\n- name: sales\n  \
+         controllers: [{{ id: 101, settings: null }}, {{ id: 102, settings: null }}, \
+         {{ id: 103, settings: null }}]\n{settings}\ntopics:\n- name: sales\n  \
          partitions: [{{ leader: 1, replicas: [1, 2, 3], isr: [1, 2, 3] }}]\n"
     );
     vec![("cluster.yaml".to_owned(), text)]
@@ -88,8 +96,8 @@ fn min_isr_after_upgrade(files: &Files, configs: &[(&str, &str)]) -> String {
         .steps(runbook.chain(Condition::done("first"), &runbook.stages()));
     let scenario: scenario::Scenario = scenario.try_into().expect("the scenario is valid");
     let cluster = scenario.build_cluster(source.imported.clone()).expect("it was imported");
-    let plan = scenario::plan::make_plan(&scenario, &cluster, 1);
-    let (_, deployment) = runner::run_with_deployment(&plan, &cluster, &mut RunObserver::default());
+    let case = Case::new(&scenario, &cluster, 1);
+    let (_, deployment) = case.run_with_deployment(&mut RunObserver::default());
     deployment.history.kafka.metadata.cluster_config["min.insync.replicas"].to_string()
 }
 
@@ -102,12 +110,17 @@ fn assert_upgrade_keeps_min_isr(of_brokers: u32, of_controller: u32) {
         let report = plan_from("3.9", &input, &upgrade("4.4"));
         let after = min_isr_after_upgrade(&real, &cluster_wide_configs(&report));
         assert_eq!(after, of_brokers.to_string(), "{input:?}\n{}", all_text(&report));
-        assert_says(&report, Verdict::Pass, &[]);
+        // Only a snapshot shows the `metadata.version` that Kafka 4 requires.
+        let has_snapshot = input[0].0 == "cluster.yaml";
+        let verdict = if has_snapshot { Verdict::Pass } else { Verdict::Inconclusive };
+        assert_says(&report, verdict, &[]);
     }
 }
 
 #[test]
 fn an_upgrade_keeps_the_minimum_isr_of_the_brokers() {
+    let files = server_files(["min.insync.replicas=2"; 3], "");
+    assert_eq!(min_isr_after_upgrade(&files, &[]), "1", "an upgrade without precautions lowers it");
     assert_upgrade_keeps_min_isr(2, 1);
 }
 
@@ -155,11 +168,11 @@ fn a_migration_fails_if_its_controllers_have_weaker_settings() {
         for (id, (_, text)) in (1..=3).zip(&mut files) {
             *text = format!(
                 "broker.id={id}\nlisteners=PLAINTEXT://k{id}:9092\nzookeeper.connect=zk:2181\n\
-                 {of_brokers}"
+                 inter.broker.protocol.version=3.9\n{of_brokers}"
             );
         }
         files.push((TOPICS.0.to_owned(), TOPICS.1.to_owned()));
-        let report = plan(&source_of(&files), &PlanRequest::Migrate { controllers: 1 });
+        let report = plan(&source_of(&files), &PlanRequest::Migrate { controllers: 3 });
         let blockers = &report.findings.blockers;
         assert_eq!(blockers.len(), usize::from(is_weaker), "{of_brokers}: {blockers:?}");
         assert!(blockers.iter().all(|text| text.contains("the operation weakens")), "{blockers:?}");

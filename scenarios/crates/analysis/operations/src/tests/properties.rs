@@ -5,7 +5,6 @@ use proptest::prelude::*;
 use proptest::sample::{Index, select, subsequence};
 use report::run::Verdict;
 use runner::Case;
-use runner::RunObserver;
 use scenario::build::{self, Builder, secs};
 use scenario::selector::Selector;
 use what_if::matrix::gate::BaselineCheck;
