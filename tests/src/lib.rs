@@ -209,5 +209,5 @@ pub fn text_of(
 ) -> String {
     let scenario = builder.clone().try_into().expect("the builder arguments are valid");
     assert_eq!(scenario.validate(), Ok(()));
-    scenario.to_toml()
+    scenario.to_toml_with_secrets()
 }

@@ -25,6 +25,7 @@ use report::metrics::Metrics;
 use report::run::Outage;
 use report::timeline::{TimelineEntry, TimelineKind};
 use scenario::action::{Action, ActionKind};
+use scenario::application_secrets::Secrets;
 use scenario::plan::{Plan, PlannedStep};
 use world::{Fault, NodeId, Output};
 use zookeeper::event::QuorumPeerEvent;
@@ -376,8 +377,10 @@ impl<'w> Runner<'w> {
                 self.log.add_java_line(at, self.deployment.world.name_of(node), text);
             }
         } else if let NodeEvent::Real(RealEvent::Printed(line)) = event {
-            let Deployment { admin_tools, notices, world, .. } = &mut self.deployment;
+            let Deployment { admin_tools, java_programs, notices, world, .. } =
+                &mut self.deployment;
             if admin_tools.belongs_to_step(node) && !line.trim().is_empty() {
+                let line = Secrets::of_java(&java_programs[&node]).mask(line.clone());
                 notices.push(format!(
                     "{} printed: {}",
                     world.name_of(node),

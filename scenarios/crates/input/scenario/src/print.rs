@@ -18,17 +18,18 @@ impl Scenario {
         let mut redacted = self.clone();
         let variables = redacted.redact();
         if variables.is_empty() {
-            return redacted.print();
+            return redacted.to_toml_with_secrets();
         }
         format!(
             "# Secrets were removed from this scenario. To replay it, supply them in these\n\
              # environment variables: {}\n{}",
             variables.join(", "),
-            redacted.print()
+            redacted.to_toml_with_secrets()
         )
     }
 
-    fn print(&self) -> String {
+    /// Like [`Self::to_toml`], but lossless. Never write the result to a file or a report.
+    pub fn to_toml_with_secrets(&self) -> String {
         let mut top_level = Table::default();
         top_level.optional("format", self.saved_by.as_ref().map(|_| FORMAT));
         top_level.set("name", &self.name.value);

@@ -271,6 +271,13 @@ fn declared_secrets(previous: &str, word: &str) -> Vec<Range<usize>> {
         ranges.push(user.len() + 1..word.len());
     }
 
+    // The bracket in `SCRAM-SHA-256=[password=secret]` is not part of the password.
+    for range in &mut ranges {
+        if word[..range.start].contains("=[") && word[range.clone()].ends_with(']') {
+            range.end -= 1;
+        }
+    }
+
     // References are replaced when the program starts, by rehearsal or by a shell.
     let is_reference = |text: &str| {
         let is_variable = |name: &str| {

@@ -14,7 +14,7 @@ use super::{good, shipped};
 
 #[track_caller]
 fn assert_round_trip(scenario: &Scenario) {
-    let text = scenario.to_toml();
+    let text = scenario.to_toml_with_secrets();
     assert_eq!(good(&text), *scenario, "{text}");
     assert_eq!(format_source(&text, "saved.toml").as_ref(), Ok(&text));
 }
@@ -414,7 +414,7 @@ fn assert_agrees_with_its_file(builder: Builder) -> Option<Scenario> {
         assert_round_trip(&scenario);
         return Some(scenario);
     };
-    let text = scenario.to_toml();
+    let text = scenario.to_toml_with_secrets();
     let is_loaded = parse(&text, "saved.toml").is_ok_and(|loaded| loaded == scenario);
     assert!(!is_loaded, "{text}\n{}", render(&problems, false));
     None

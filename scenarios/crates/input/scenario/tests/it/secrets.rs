@@ -40,6 +40,7 @@ fn programs_tools_and_plug_ins_are_saved_without_their_secrets() {
     let saved = scenario::parse(SCENARIO, "secrets.toml").expect("it is valid").to_toml();
     assert!(!saved.contains("hunter") && saved.contains("acks=all"), "{saved}");
     assert!(saved.contains(r#""--password", "{env:REHEARSAL_SECRET_1}""#), "{saved}");
+    assert!(saved.contains("=[password={env:REHEARSAL_SECRET_9}]"), "{saved}");
 
     let reloaded = scenario::parse(&saved, "saved.toml").expect("it is valid");
     let (_, program) = reloaded.java_clients().next().expect("there is a program");
