@@ -238,8 +238,8 @@ pub struct KafkaConfig {
     /// Not a Kafka config. If true, a starting broker replaces an existing registration with its
     /// id. Set it only when the registered broker is known to have stopped.
     pub replaces_registration: bool,
-    /// Not a Kafka config. If true, a ZooKeeper-mode controller does not cancel a reassignment whose
-    /// new replicas are the only ones in sync. A KRaft controller never does.
+    /// Not a Kafka config. If true, a ZooKeeper-mode controller does not cancel a reassignment
+    /// whose new replicas are the only ones in sync. A KRaft controller never does.
     pub keeps_last_in_sync_replica: bool,
     /// Not a Kafka config. Whether a topic's [`RecordConfig`] takes effect. It is false in
     /// simulated runs, because invariants identify each batch by the checksum that the producer
