@@ -148,6 +148,9 @@ impl Backend {
             let has_files = !imported.is_empty() || scenario.build_cluster(None).is_none();
             let subject = if has_files {
                 json!("served")
+            } else if scenario.fingerprint.is_some() {
+                // The run is compared with the saved one, so it needs the keys that identify it.
+                json!({ "scenario": scenario.to_toml() })
             } else {
                 json!({ "scenario": record::standalone(scenario, cluster, imported).to_toml() })
             };

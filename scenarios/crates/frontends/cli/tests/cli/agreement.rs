@@ -301,7 +301,14 @@ fn check_confirm(file: &str, playground: &Playground, expected: &Expected) {
 fn check_web_backend(playground: Playground, expected: &Expected) {
     let backend = web::Backend { served: Some(playground), ..web::Backend::default() };
     let fork = json!({ "actions": [], "extra_minutes": 0 });
-    let request = json!({ "run": { "subject": "served", "fork": fork, "traffic_from": 0 } });
+    // The page sends back the subject that it was given.
+    let page = backend.page(&web::Contents::default()).expect("there are no lessons");
+    let (_, served) = page.split_once("\"subject\":{\"scenario\":").unwrap_or_default();
+    let subject = match serde_json::Deserializer::from_str(served).into_iter::<Value>().next() {
+        Some(text) => json!({ "scenario": text.expect("the page embeds JSON") }),
+        None => json!("served"),
+    };
+    let request = json!({ "run": { "subject": subject, "fork": fork, "traffic_from": 0 } });
     let response = backend.handle(request.to_string().as_bytes(), &|_| {});
     let response: Value = serde_json::from_str(&response).expect("the response is JSON");
     assert_eq!(response["verdict"], json!(expected.verdict), "{}", response["error"]);
