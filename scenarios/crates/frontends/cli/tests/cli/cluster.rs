@@ -345,6 +345,8 @@ fn a_scenario_saved_to_stdout_keeps_its_cluster_files_variables_and_fingerprint(
     let (_elsewhere, file) = scenario(&saved);
     let mut again = command(&["run", &file, "--twice", "--allow-read"]);
     let replay = run(again.arg(directory.path()));
-    assert!(matches!(replay.code, Some(0..=2)), "{}", replay.err);
-    assert_eq!(run(again.args(["--env", "SESSION=8000"])).code, Some(4));
+    assert_has(&replay.err, &["matches the saved run"]);
+    let changed = run(again.args(["--env", "SESSION=8000", "--json"]));
+    assert_eq!(changed.code, replay.code);
+    assert_has(&changed.out, &["inputs-changed"]);
 }

@@ -136,7 +136,7 @@ fn exit_codes_match_verdicts_and_json_matches_the_schema() {
         (format!("plan restart {CLUSTER}"), 1, "plan"),
         (format!("check {CLUSTER}"), 0, "cluster"),
         (format!("check {inconclusive}"), 0, "diagnostic"),
-        (format!("explain {FAILING}"), 0, "explanation"),
+        (format!("explain {FAILING}"), 1, "explanation"),
         ("explain E0101 committed-record-lost hanging-transaction".to_owned(), 0, "definition"),
         (format!("shrink {FAILING}"), 1, "shrink"),
         (format!("confirm {REAL} {recorded}"), 2, "confirm"),

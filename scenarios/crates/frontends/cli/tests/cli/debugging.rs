@@ -179,9 +179,14 @@ fn alert_gate(line: &str, expressions: &[&str]) -> i32 {
     let output = rehearsal(&Vec::from_iter(line.split(' ')));
     let code = output.code.expect("the command exits");
 
-    let report = json_lines(&output.out).pop().expect("there is output");
+    let verdict = ["pass", "fail", "inconclusive"][code as usize];
+    let mut lines = json_lines(&output.out);
+    if line.starts_with("run ") && code != 0 {
+        assert_eq!(lines.pop().expect("the result of all runs comes last")["verdict"], verdict);
+    }
+    let report = lines.pop().expect("there is output");
     assert_eq!(assert_matches_schema(&report), "alerts", "{report}");
-    assert_eq!(report["gate"]["verdict"], ["pass", "fail", "inconclusive"][code as usize]);
+    assert_eq!(report["gate"]["verdict"], verdict);
     let junit = std::fs::read_to_string(junit).expect("the report was written");
     assert_eq!(junit.contains("<failure"), code != 0, "{junit}");
     assert_eq!(junit.contains(" no alert."), code == 1, "{junit}");

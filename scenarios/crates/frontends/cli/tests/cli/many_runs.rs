@@ -138,7 +138,7 @@ fn finished_scenarios_are_printed_before_an_interrupt() {
     out.read_line(&mut line).expect("the first scenario is printed");
     assert_eq!(line, "PASS  good  seeds 3..4  2 passed\n");
     interrupt(&child);
-    assert_eq!(rest(out), "");
+    assert_eq!(rest(out), "INTERRUPTED  these results cover 2 of 6 runs\n\n");
     let err = rest(child.stderr.take().expect("the stream is piped"));
     assert_eq!(child.wait().expect("the process exits").code(), Some(130), "{err}");
     assert_eq!(

@@ -172,12 +172,12 @@ fn a_synonym_gets_an_error_that_names_the_keyword() {
     let step = |keys: &str| format!("timeline.steps = [{{ at = '1s', {keys} }}]");
     let consumer =
         |keys: &str| format!("clients = [{{ id = 'c', consume = {{ topic = 't', {keys} }} }}]");
-    let loss = "expect.allowed-losses = [{ records = 'acked(t)', rule = 'E1' }]";
+    let loss = "expect.allowed-losses = [{ records = 'acked(t)', rule = 'retention' }]";
     for (text, keyword) in [
-        ("about = 'x'".to_owned(), "description"),
-        (loss.to_owned(), "unclean-election"),
+        ("title = 'x'".to_owned(), "description"),
+        (loss.to_owned(), "deletion"),
         (step("do = 'crash', nodes = 'kafka-1'"), "kill"),
-        (step("do = 'cut', from = 'kafka-1', to = 'kafka-2'"), "partition"),
+        (step("do = 'split', from = 'kafka-1', to = 'kafka-2'"), "partition"),
         (consumer("group = 'g'"), "group-id"),
         (consumer("from = 'beginning'"), "earliest"),
         (consumer("'max.poll.interval.ms' = 5"), "max-poll-interval"),
