@@ -114,12 +114,13 @@ pub fn explanation(run: &Run, style: &Style) -> String {
         };
         writer.wrapped("Not evaluated: ", &(widest.summary() + &more));
     }
-    writer.text + &replay_lines(run)
+    writer.text + &replay_line(run)
 }
 
-/// A seed identifies a run only together with the simulation revision.
-fn replay_lines(run: &Run) -> String {
-    format!("Build: {}\nReplay: {}\n", run.build, run.reproduce)
+/// A seed identifies a run only together with the simulation revision. That is a shell comment, so
+/// that the line can be pasted.
+fn replay_line(run: &Run) -> String {
+    format!("Replay: {}  # {}\n", run.reproduce, run.build)
 }
 
 /// The verdict and its reasons, for a command whose output is about something else. Empty for a run
@@ -175,7 +176,7 @@ pub fn everything(run: &Run, style: &Style) -> String {
 
     writer.statistics();
     writer.confirm();
-    writer.text + "\n" + &replay_lines(run)
+    writer.text + "\n" + &replay_line(run)
 }
 
 /// The report in the message of a failed test: [`short`] without what held, and with the last log
