@@ -202,8 +202,8 @@ fn import_options_work_in_all_commands() {
     assert_has(&output.out, &["producer 1p"]);
     assert!(!output.out.contains("expect at"), "the expectations hold: {}", output.out);
     let options = options.join(" ");
-    let command = format!("rehearsal run {file} --seed 1 {options} --cluster {compose}\n");
-    assert!(output.out.ends_with(&command), "{}{}", output.out, output.err);
+    let command = format!("rehearsal run {file} --seed 1 {options} --cluster {compose}  # ");
+    assert!(output.out.contains(&command), "{}{}", output.out, output.err);
 }
 
 #[test]
