@@ -157,8 +157,8 @@ pub struct InvariantResults {
     /// Invariants that held wherever they were evaluated. [`Run::exempt_periods`] and
     /// [`Run::exemptions`] list the skipped subjects, with intervals and reasons.
     pub partly_evaluated: Vec<Rule>,
-    /// Invariants with an entry in [`Run::violations`] or [`Run::accepted`], or with an allowed
-    /// loss.
+    /// Invariants with an entry in [`Conclusion::violations`] or [`Conclusion::accepted`], or with
+    /// an allowed loss.
     pub violated: Vec<Rule>,
     /// Invariants whose precondition was never met, for example because the run had no
     /// transactions, no election or no ZooKeeper, and those that the engine cannot observe.

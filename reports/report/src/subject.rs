@@ -13,9 +13,9 @@ use crate::time::seconds;
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Subject {
-    /// One of [`Run::violations`](crate::run::Run::violations).
+    /// One of [`Conclusion::violations`](crate::verdict::Conclusion::violations).
     Violation(usize),
-    /// One of [`Run::accepted`](crate::run::Run::accepted).
+    /// One of [`Conclusion::accepted`](crate::verdict::Conclusion::accepted).
     KnownIssue(usize),
     /// All of [`Impact::expired_sessions`](crate::impact::Impact::expired_sessions).
     ExpiredSessions,
