@@ -120,7 +120,7 @@ pub fn explanation(run: &Run, style: &Style) -> String {
 /// A seed identifies a run only together with the simulation revision. That is a shell comment, so
 /// that the line can be pasted.
 fn replay_line(run: &Run) -> String {
-    format!("Replay: {}  # {}\n", run.reproduce, run.build)
+    format!("Replay: {}  # simulation {}\n", run.reproduce, run.build.simulation)
 }
 
 /// The verdict and its reasons, for a command whose output is about something else. Empty for a run

@@ -139,7 +139,7 @@ fn the_short_report_fits_on_one_screen() {
       20.0 s  client r1 could not use ZooKeeper until the end
 
     Held: 1 expectation; 0 invariants
-    Replay: rehearsal run lose-the-leader --seed 8  # rehearsal 1.2.3, simulation 4f2a
+    Replay: rehearsal run lose-the-leader --seed 8  # simulation 4f2a
     ");
 }
 
@@ -155,7 +155,7 @@ fn the_verbose_report_has_every_section() {
         "compaction is not simulated",
         "123,456 events, 0.250 s of CPU time",
         "fingerprint 00a1b2c3d4e5f607",
-        "\nReplay: rehearsal run lose-the-leader --seed 8  # rehearsal 1.2.3",
+        "\nReplay: rehearsal run lose-the-leader --seed 8  # simulation 4f2a\n",
     ] {
         assert!(text.contains(part), "no `{part}` in:\n{text}");
     }
@@ -350,7 +350,7 @@ fn a_report_without_a_cluster_is_only_about_the_guests() {
     assert_eq!(
         text::short(&run, &Style::default()),
         "PASS  register  seed 7\nNo guest failed.\n\n\
-         Replay: cargo test  # rehearsal 1.2.3, simulation 4f2a\n"
+         Replay: cargo test  # simulation 4f2a\n"
     );
 
     let open = expectation("always up(a)", ExpectationStatus::NotEvaluated, "");
@@ -365,6 +365,6 @@ fn a_report_without_a_cluster_is_only_about_the_guests() {
     assert_eq!(
         text::short(&run, &Style::default()),
         "FAIL  register  seed 7\nGuest failure at 2.000 s: a panicked.\n\n\
-         Replay: cargo test  # rehearsal 1.2.3, simulation 4f2a\n"
+         Replay: cargo test  # simulation 4f2a\n"
     );
 }

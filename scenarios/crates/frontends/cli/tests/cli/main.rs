@@ -223,7 +223,7 @@ fn a_run_on_files_with_errors_never_passes() {
         output.out
     );
     assert_has(&output.out, &["0.0 s  Z01: ", "docker-compose.yml:9:7"]);
-    let build = report::replay::Build::current();
+    let build = format!("simulation {}", report::replay::SIMULATION_REVISION);
     let command =
         format!("\nReplay: rehearsal run {file} --seed 1 --cluster {cluster}  # {build}\n");
     assert!(output.out.ends_with(&command), "{}", output.out);
