@@ -40,8 +40,11 @@ pub fn side_by_side(
         text += &table(["", "real", "simulated"], rows, style);
     }
 
-    text += "\nEvents, timed from the preceding step\n";
-    text += &table(["", "", "real", "simulated", ""], time_rows(&real.run, &comparison), style);
+    let times = time_rows(&real.run, &comparison);
+    if !times.is_empty() {
+        text += "\nEvents, timed from the preceding step\n";
+        text += &table(["", "", "real", "simulated", ""], times, style);
+    }
 
     let records = record_rows(&real.run, &closest);
     if !records.is_empty() {
