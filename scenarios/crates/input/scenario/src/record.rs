@@ -54,7 +54,7 @@ pub fn digest(scenario: &Scenario, cluster: &Cluster) -> String {
     // Only these expectations can end a run early.
     let Expectations { recovery, recovery_phase, known, allows_metadata_loss, .. } =
         scenario.expect.clone();
-    let essence = Scenario {
+    let mut essence = Scenario {
         name: Located::default(),
         description: String::new(),
         seed: scenario.seed,
@@ -67,6 +67,10 @@ pub fn digest(scenario: &Scenario, cluster: &Cluster) -> String {
         },
         ..unsaved(scenario.clone())
     };
+    // The contents of the cluster's files count, and not their names.
+    if let ServerSource::Files(names) = &mut essence.cluster_section.source {
+        names.clear();
+    }
     let mut text = essence.to_toml();
     // The comment about secrets is only there while the scenario still contains them.
     text = text.split_inclusive('\n').filter(|line| !line.starts_with('#')).collect();

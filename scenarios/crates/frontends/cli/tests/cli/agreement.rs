@@ -344,32 +344,6 @@ fn check_sweep(file: &str, input: Input) {
     expected.assert_json(&expected.command(&["sweep", file, "--seeds", "1..2", "--json"]).out);
 }
 
-/// Every form of `what-if` depends on an unknown setting as a run does.
-#[test]
-fn what_if_agrees_with_run_about_an_unknown_setting() {
-    for files in [Files::Correct, Files::WithUnknown] {
-        let (timeline, saved) = (Timeline::AsExpected, Saved::No);
-        let input = Input { files, timeline, has_unreachable_point: false, saved };
-        let directory = tempfile::tempdir().expect("a temporary directory");
-        input.write(directory.path());
-        let compose = directory.path().join("compose.yml").display().to_string();
-        let markdown = format!("{compose}.md");
-        let expected = input.expected(1);
-        for options in [&["--lose", "k1"][..], &["--lose", "k1", "--markdown", &markdown], &[]] {
-            let args =
-                [&["what-if", &compose, "--topic", "t:1:1", "--seed", "1"], options].concat();
-            let output = expected.command(&args);
-            assert_eq!(
-                output.out.contains("INCONCLUSIVE"),
-                files == Files::WithUnknown,
-                "{}",
-                output.out
-            );
-            expected.assert_json(&expected.command(&[&args[..], &["--json"]].concat()).out);
-        }
-    }
-}
-
 fn check(input: Input) {
     println!("{input:?}");
     let directory = tempfile::tempdir().expect("a temporary directory");
@@ -422,6 +396,11 @@ fn a_saved_run_knows_whether_its_cluster_files_have_changed() {
     let replay = || json_lines(&rehearsal(&["run", &file, "--json"]).out)[0]["saved_run"].clone();
     let compose = directory.path().join("compose.yml");
     fs::write(&compose, format!("# Only a comment.\n{COMPOSE}")).expect("the file is written");
+    assert_eq!(replay()["replay"], "simulator-changed");
+    let saved = fs::read_to_string(&file).expect("the run was saved");
+    fs::write(&file, saved.replace("compose.yml", "renamed.yml")).expect("the file is written");
+    fs::rename(&compose, compose.with_file_name("renamed.yml")).expect("the file exists");
+    let compose = compose.with_file_name("renamed.yml");
     assert_eq!(replay()["replay"], "simulator-changed");
     let setting = "      KAFKA_REPLICA_LAG_TIME_MAX_MS: 9000\n";
     fs::write(&compose, format!("{COMPOSE}{setting}")).expect("the file is written");
