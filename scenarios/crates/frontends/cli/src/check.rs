@@ -146,6 +146,7 @@ fn lint(scenarios: &[&String], target: &TargetArgs, is_json: bool) -> Exit {
     };
 
     let mut found = Vec::new();
+    let mut with_broken_cluster = Vec::new();
     for file in scenarios {
         if let Some(diagnostics) = check_options_file(file) {
             found.extend(diagnostics);
@@ -153,6 +154,9 @@ fn lint(scenarios: &[&String], target: &TargetArgs, is_json: bool) -> Exit {
         }
         match target.load_without_running(file, imported.as_ref()) {
             Ok(scenario) => {
+                if scenario.cluster.errors().next().is_some() {
+                    with_broken_cluster.push(file);
+                }
                 found.extend(scenario.scenario.commands_warning());
                 found.extend(scenario.scenario.lint(&scenario.cluster));
                 found.extend(scenario.scenario.not_simulated_warnings(&scenario.cluster));
@@ -177,6 +181,11 @@ fn lint(scenarios: &[&String], target: &TargetArgs, is_json: bool) -> Exit {
             terminal::print_to_stderr(
                 "the cluster configuration was not checked; to check it, omit the scenarios\n",
             );
+        } else if let Some(file) = with_broken_cluster.first() {
+            terminal::print_to_stderr(&format!(
+                "the cluster's files have errors, so runs fail; see: rehearsal check --settings {}\n",
+                cluster::shell::quote(file)
+            ));
         }
         let codes: SortedSet<_> = found.iter().map(|diagnostic| diagnostic.code.as_str()).collect();
         if !codes.is_empty() {
