@@ -321,6 +321,32 @@ fn skipped_points_do_not_count_towards_the_limit() {
 }
 
 #[test]
+fn a_search_that_skips_every_point_does_not_pass() {
+    let skip = [String::new()];
+    let found = search_with(toy(""), &SearchOptions { skip: &skip, ..SearchOptions::default() });
+    assert_eq!((found.run.verdict, found.verdict), (Verdict::Pass, Verdict::Inconclusive));
+    assert_eq!(found.batch().conclude(found.run).verdict, Verdict::Inconclusive);
+}
+
+#[test]
+fn a_search_compares_its_first_run_with_the_saved_one() {
+    let with_timeline = scenario(toy("")).step(nothing().at(secs(1)));
+    let saved = with_timeline.build().expect("the scenario is valid").search();
+    let saved = saved.expect("the application is correct").scenario;
+    let search = |text: &str| Scenario::parse(text).expect("the scenario is valid").search();
+    let replayed = search(&saved).expect("the replay is identical").run;
+    assert_eq!(
+        replayed.saved_run.map(|saved| saved.replay),
+        Some(report::replay::Replay::Identical)
+    );
+
+    let stale = saved.replace(&replayed.fingerprint, "0123456789abcdef");
+    let stale = stale.replace(&replayed.build.simulation, "00000000");
+    let failure = search(&stale).expect_err("the simulator has changed");
+    assert!(failure.to_string().contains("The simulator has changed"), "{failure}");
+}
+
+#[test]
 #[ignore = "full suite"]
 fn an_application_without_acks_all_is_inconclusive() {
     let found = search(toy("acks-1"));

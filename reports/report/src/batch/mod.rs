@@ -12,11 +12,14 @@ pub use impact_counts::{ImpactCounts, ImpactDigest, SeedCount};
 pub use scenario_runs::{OutageLengths, ScenarioFailure, ScenarioRuns};
 pub use swept_run::{FailureClass, SweptFailure, SweptRun};
 
-use crate::known::KnownIssueInfo;
+use crate::finding::{InconclusiveKind, Violation};
+use crate::known::{KnownIssueInfo, ViolationKind};
 use crate::not_simulated::NotSimulated;
 use crate::replay::Build;
+use crate::rule::Rule;
 use crate::run::{Run, Verdict};
 use crate::sweep_scope::SweepScope;
+use crate::verdict::Finding;
 
 /// All runs of one command or test. They are counted as they finish, and only examples are kept.
 #[derive(Clone, Debug, Default)]
@@ -309,6 +312,24 @@ impl Batch {
     pub fn results_of_all_runs(&self) -> Vec<SweptFailure> {
         let groups = self.failures().into_iter().filter(|group| group.runs.count == 0);
         groups.map(|group| group.failure).collect()
+    }
+
+    /// Adds what the run alone does not show, so that a report of it has the verdict of the batch.
+    pub fn conclude(&self, mut run: Run) -> Run {
+        let own_verdict = run.verdict;
+        let results = self.results_of_all_runs().into_iter();
+        let results = results.map(|result| (result.verdict(), result.message));
+        let missing = self.why_incomplete().map(|why| (Verdict::Inconclusive, why.to_owned()));
+        for (verdict, message) in results.chain(missing).filter(|result| result.0 > own_verdict) {
+            let finding = if verdict == Verdict::Fail {
+                let (end, kind) = (run.end(), ViolationKind::Scenario);
+                Finding::Violation(Violation::new(Rule::Expect, String::new(), end, message, kind))
+            } else {
+                Finding::Inconclusive(InconclusiveKind::ExpectationNotEvaluated.with(message))
+            };
+            run = run.with_finding(finding);
+        }
+        run
     }
 
     /// The most important class of failure that occurred.

@@ -578,8 +578,10 @@ fn write_files(
         }
     }
 
+    let batch = found.batch();
     if let Some(html) = &files.html {
-        html.write(render::html::page(run).expect("a search records its runs"))?;
+        let run = batch.conclude(found.run.clone());
+        html.write(render::html::page(&run).expect("a search records its runs"))?;
     }
-    files.reports.write(&found.batch())
+    files.reports.write(&batch)
 }

@@ -159,7 +159,9 @@ pub fn search(
     };
 
     let cluster = target.resolve(scenario)?;
-    let mut base = record::portable(scenario, &cluster, &[]);
+    let Scenario { seed, fingerprint, saved_by, apache, .. } = scenario.clone();
+    let portable = record::portable(scenario, &cluster, &[]);
+    let mut base = Scenario { seed, fingerprint, saved_by, apache, ..portable };
     if scenario.steps.is_empty() {
         base.duration = DURATION.into();
         let denies_data_loss = scenario.expect.denies_data_loss;
@@ -367,7 +369,7 @@ impl Searcher<'_> {
         let options = ApplicationOptions { needs_all_topics, ..self.shortcuts.clone() };
         let trial = self.run_with_fallback(&self.base, options, &|| false);
         // Only this run can be the saved one. The others have more faults, or take shortcuts.
-        self.base.fingerprint = None;
+        self.base = record::unsaved(self.base.clone());
         Trial { has_shortcuts: false, ..trial.expect("the run is never discarded") }
     }
 

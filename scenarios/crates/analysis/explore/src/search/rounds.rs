@@ -78,7 +78,10 @@ impl Searcher<'_> {
                  fault were not faulted";
             self.notes.push(note.to_owned());
         }
-        let gaps = follow_ups.gaps(self.options.skip);
+        let mut gaps = follow_ups.gaps(self.options.skip);
+        if !tried.is_empty() && tried.iter().all(|point| point.outcome == PointOutcome::Skipped) {
+            gaps.insert(0, "no fault was tested, because every injection point was skipped".into());
+        }
         let mut search = self.finish_with(worst, tried, passed, gaps);
         search.point = worst_title;
         search
