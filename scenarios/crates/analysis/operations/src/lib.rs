@@ -43,7 +43,7 @@ use runner::Case;
 use runner::RunObserver;
 use scenario::cluster_section::ControllerLayout;
 use scenario::kafka_variant::KafkaVariant;
-use scenario::{Scenario, TargetCluster};
+use scenario::{Scenario, TargetCluster, record};
 use what_if::{CapacityInputs, OnRunsFinished, SourceCluster};
 
 pub use error::PlanError;
@@ -251,12 +251,21 @@ fn write_runbook(
     writer.write(procedure.preserved, &stages, reversible, &rollback.unwrap_or_default())
 }
 
-/// Replays each run and renders its HTML report.
-pub fn pages<'r>(
+/// The files that `plan --save` writes for one run.
+pub struct SavedTrial {
+    pub name: String,
+    /// The saved run, as TOML.
+    pub scenario: String,
+    /// The HTML report.
+    pub page: String,
+}
+
+/// Replays each run, to save it with its fingerprint and its HTML report.
+pub fn saved_trials(
     source: &SourceCluster,
-    report: &'r OperationReport,
+    report: &OperationReport,
     options: &PlanOptions<'_>,
-) -> Vec<(&'r TrialOutcome, String)> {
+) -> Vec<SavedTrial> {
     let target = target_of(source);
     in_parallel(&Vec::from_iter(report.runs()), options.on_progress, |outcome| {
         let file = options.directory.join(format!("{}.toml", outcome.name));
@@ -266,6 +275,9 @@ pub fn pages<'r>(
             format!("rehearsal run {}", cluster::shell::quote(&file.to_string_lossy()));
         let observer = RunObserver { reproduce_command, ..RunObserver::default() };
         let run = case.run_with(&mut observer.with_report(case.plan()));
-        (*outcome, render::html::page(&run).expect("the run was recorded"))
+        let page = render::html::page(&run).expect("the run was recorded");
+        let fingerprint = Some(run.fingerprint.clone());
+        let saved = record::saved(outcome.scenario.clone(), &cluster, run.seed, fingerprint, None);
+        SavedTrial { name: outcome.name.clone(), scenario: saved.to_toml(), page }
     })
 }

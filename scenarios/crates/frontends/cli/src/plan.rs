@@ -246,18 +246,28 @@ fn rehearse(
         directory: args.save.as_deref().unwrap_or(Path::new(".")),
         on_progress: &|done, all| progress.set_message(format!("{done} of {all} runs")),
     };
-    let report = operations::rehearse(&source, request, &options)?;
+    let report =
+        match (operations::rehearse(&source, request, &options), source.cluster.errors().next()) {
+            // The operation cannot even be simulated, and the error in the files is why.
+            (
+                Err(operations::PlanError::Input(_) | operations::PlanError::WhatIf(_)),
+                Some(error),
+            ) => {
+                let message = format!("{} ({})", error.message, error.location);
+                return Err(CommandError::usage(
+                    message,
+                    "fix the errors that `rehearsal check` reports",
+                ));
+            }
+            (report, _) => report?,
+        };
 
     let mut files = Vec::new();
     if runbook.is_some() {
         files = runbook_files(&report);
-        for (run, page) in operations::pages(&source, &report, &options) {
-            let name = &run.name;
-            files.push(PlanFile::new(
-                format!("{name}.toml"),
-                Kind::Scenario,
-                run.scenario.to_toml(),
-            ));
+        for trial in operations::saved_trials(&source, &report, &options) {
+            let operations::SavedTrial { name, scenario, page } = trial;
+            files.push(PlanFile::new(format!("{name}.toml"), Kind::Scenario, scenario));
             files.push(PlanFile::new(format!("{name}.html"), Kind::Html, page));
         }
     }
