@@ -253,7 +253,8 @@ fn groups_depend_on_the_offsets_topic() {
         let groups = &ask(AS_SHIPPED, &question).expect("the question is valid").coordinators[0];
         assert_eq!((&*groups.subject, groups.stops.is_some()), ("consumer groups", stop));
     }
-    let table = tolerance(AS_SHIPPED, &lose(&["any 1 of brokers"])).to_markdown(None);
+    let matrix = tolerance(AS_SHIPPED, &lose(&["any 1 of brokers"]));
+    let table = matrix.markdown_document(None).to_markdown();
     assert!(table.contains("raise offsets.topic.replication.factor to 2"), "{table}");
 }
 

@@ -1,6 +1,6 @@
 //! The JUnit and Markdown reports that commands write for CI.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
 use render::sweep;
@@ -40,21 +40,30 @@ impl CiReportArgs {
     /// Validates the output paths and truncates any previous reports, so that no stale result
     /// remains if the command fails. Call this even if the inputs could not be loaded.
     pub fn open(&self, outputs: &mut Outputs) -> Result<CiReports, OutputError> {
-        let junit = self.junit.open(outputs)?;
-        let markdown = outputs.optional(self.markdown.as_deref(), Kind::Markdown)?;
-        if let Some(markdown) = &markdown {
-            markdown.clear()?;
-        }
-        Ok(CiReports { junit, markdown })
+        CiReports::open(&self.junit, self.markdown.as_deref(), outputs)
     }
 }
 
 pub struct CiReports {
-    junit: Option<OutputTarget>,
+    pub junit: Option<OutputTarget>,
     pub markdown: Option<OutputTarget>,
 }
 
 impl CiReports {
+    /// See [`CiReportArgs::open`].
+    pub fn open(
+        junit: &JUnitArgs,
+        markdown: Option<&Path>,
+        outputs: &mut Outputs,
+    ) -> Result<Self, OutputError> {
+        let junit = junit.open(outputs)?;
+        let markdown = outputs.optional(markdown, Kind::Markdown)?;
+        if let Some(markdown) = &markdown {
+            markdown.clear()?;
+        }
+        Ok(Self { junit, markdown })
+    }
+
     pub fn write(&self, batch: &Batch) -> Result<(), OutputError> {
         if let Some(junit) = &self.junit {
             junit.write(sweep::junit(batch))?;

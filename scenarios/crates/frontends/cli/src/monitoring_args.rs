@@ -13,8 +13,7 @@ use monitoring::{
 use report::time::duration;
 
 use crate::error::CommandError;
-use crate::json::ObjectType;
-use crate::{progress, terminal};
+use crate::progress;
 
 /// The scrape interval for alerts, unless one is given. Prometheus' example configuration uses it.
 const ALERT_SCRAPE_INTERVAL: Duration = Duration::from_secs(15);
@@ -126,8 +125,7 @@ impl MonitoringArgs {
         Exporter::new(cluster, naming, self.label.clone())
     }
 
-    /// Tests the rules against the cases, and prints the result. Any of the `unknowns` keeps
-    /// `--must-alert` from passing.
+    /// Tests the rules against the cases. Any of the `unknowns` keeps `--must-alert` from passing.
     pub fn test_alerts(
         &self,
         rules: &Rules,
@@ -135,7 +133,6 @@ impl MonitoringArgs {
         cases: &[FaultCase<'_>],
         notes: Vec<String>,
         mut unknowns: Vec<String>,
-        is_json: bool,
     ) -> Result<AlertReport, CommandError> {
         let interval = self.scrape_interval.unwrap_or(ALERT_SCRAPE_INTERVAL);
         let tester = AlertTester::new(rules, self.exporter(cluster, Some(rules)), interval);
@@ -154,11 +151,6 @@ impl MonitoringArgs {
                 unknowns.push("the metric names are assumed; pass --metric-names".to_owned());
             }
             report.require_alerts(tolerated.map(|time| duration(time.as_micros())), &unknowns);
-        }
-        if is_json {
-            terminal::print_json(ObjectType::Alerts, &report);
-        } else {
-            terminal::print(&format!("\n{}", report.render(&terminal::stdout_style())));
         }
         Ok(report)
     }

@@ -306,7 +306,7 @@ fn what_if_page(files: &[Source], progress: OnProgress<'_>) -> Result<String, Wh
     let mut analyzer = ToleranceAnalyzer::new(&question, &options, &on_progress);
     let mut tolerance = analyzer.tolerance(&source)?;
     analyzer.add_fixes(&source, &mut tolerance)?;
-    analyzer.page(&source, &tolerance)
+    Ok(analyzer.page(&source, &tolerance)?.to_page(what_if::matrix::TITLE))
 }
 
 fn page_data(run: &Run) -> Result<PageData<'_>, RequestError> {

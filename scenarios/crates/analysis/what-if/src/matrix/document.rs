@@ -9,7 +9,7 @@ use super::{
     Column, LossOutcome, MatrixRow, Prominence, SubjectImpact, SubjectKind, ToleranceMatrix,
 };
 
-pub(super) const TITLE: &str = "Fault-tolerance analysis";
+pub const TITLE: &str = "Fault-tolerance analysis";
 const UNKNOWN_SETTING: &str = "this result assumes a value for a setting that is unknown.";
 pub(super) const USE_ALL: &str = " (use --all to list them)";
 /// The maximum number of affected topics to list per failure, unless `--all` is given.
@@ -261,11 +261,16 @@ impl ToleranceMatrix {
         }
     }
 
-    pub(super) fn document(&self, view: View<'_>) -> Document {
+    fn start_document(&self) -> Document {
         let mut document = new_document();
         if !self.result.is_pass() {
             document.paragraph(format!("{}: {UNKNOWN_SETTING}", self.result.word()));
         }
+        document
+    }
+
+    pub(super) fn document(&self, view: View<'_>) -> Document {
+        let mut document = self.start_document();
         match (view, self.only_loss()) {
             (View::Terminal { shows_all, .. }, Some(loss)) => {
                 self.add_only_loss(&mut document, loss, shows_all);
@@ -291,14 +296,23 @@ impl ToleranceMatrix {
         self.document(View::Terminal { shows_all, width: style.width }).to_text(style)
     }
 
-    /// Renders the report as Markdown, for a pull request or a CI job summary.
-    pub fn to_markdown(&self, before: Option<&Self>) -> String {
-        self.document(View::Markdown { before }).to_markdown()
+    /// The report for a pull request or a CI job summary.
+    pub fn markdown_document(&self, before: Option<&Self>) -> Document {
+        self.document(View::Markdown { before })
+    }
+
+    /// A comparison is no more certain than the analysis that it starts from.
+    pub fn add_doubts_about(&mut self, before: &Self) {
+        if !before.result.is_pass() {
+            self.result = self.result.max(before.result);
+            let reasons = before.inconclusive_reasons.iter();
+            self.inconclusive_reasons.extend(reasons.map(|reason| format!("before: {reason}")));
+        }
     }
 
     /// Renders the differences between two analyses, followed by both verdicts.
     pub fn render_comparison(&self, before: &Self, style: &Style) -> String {
-        let mut document = new_document();
+        let mut document = self.start_document();
         let changes = self.changes_since(before);
         if changes.is_empty() {
             document.paragraph(
@@ -312,6 +326,10 @@ impl ToleranceMatrix {
             document.heading(format!("{title}: {}", matrix.inventory()));
             let verdict = matrix.verdict().into_iter();
             document.push(facts(verdict.filter(|(label, _)| *label != Label::FixFirst)));
+        }
+        if !self.result.is_pass() {
+            let reasons = self.inconclusive_reasons.iter();
+            document.push(facts(reasons.map(|reason| (Label::Inconclusive, reason.clone()))));
         }
         document.to_text(style)
     }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kafka_wire::topic_names::TRANSACTION_STATE;
-use render::document::{Block, Text};
+use render::document::{Block, Document, Text};
 use report::run::Verdict;
 use report::style::{Paint, Style, first_names, pluralize};
 use serde::Serialize;
@@ -199,7 +199,12 @@ impl BaselineCheck {
             Verdict::Fail => (words[1], Paint::Failure),
             Verdict::Inconclusive => (words[2], Paint::Warning),
         };
+        let details = self.document(tolerance, shows_all).to_text(style);
+        format!("{}  {}\n{details}", style.paint(paint, word), tolerance.inventory())
+    }
 
+    /// The reasons for the verdict.
+    pub fn document(&self, tolerance: &ToleranceMatrix, shows_all: bool) -> Document {
         let mut document = new_document();
         for (_, column) in tolerance.certain_columns() {
             let new: BTreeSet<&str> = self
@@ -271,11 +276,6 @@ impl BaselineCheck {
         );
 
         document.push(facts(notes));
-        format!(
-            "{}  {}\n{}",
-            style.paint(paint, word),
-            tolerance.inventory(),
-            document.to_text(style)
-        )
+        document
     }
 }

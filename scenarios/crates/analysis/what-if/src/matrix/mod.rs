@@ -18,6 +18,7 @@ use serde::Serialize;
 pub use self::capacity::{CapacityFinding, Resource};
 use self::label::Label;
 
+pub use document::TITLE;
 pub(crate) use document::new_document;
 pub(crate) use page::CellRun;
 pub use summary::{LostTolerance, StopImpact};

@@ -7,7 +7,7 @@ use render::document::{Block, Document, Text};
 use render::html::escape;
 use report::style::{Paint, pluralize};
 
-use super::document::{TITLE, View};
+use super::document::View;
 use super::verdict::seconds;
 use super::{LossOutcome, MatrixNode, MatrixRow, SubjectImpact, SubjectKind, ToleranceMatrix};
 
@@ -47,8 +47,8 @@ fn encode_runs(runs: &[CellRun]) -> String {
 }
 
 impl ToleranceMatrix {
-    /// Renders the HTML report, with `runs` embedded in it.
-    pub(crate) fn to_page(&self, runs: &[CellRun]) -> String {
+    /// The HTML report, with `runs` embedded in it.
+    pub(crate) fn to_page(&self, runs: &[CellRun]) -> Document {
         let mut document = self.document(View::Page);
         // The script finds the template of a cell by its position, so both have the same order.
         for (number, row) in self.rows.iter().enumerate() {
@@ -59,7 +59,7 @@ impl ToleranceMatrix {
             }
         }
         document.push(Block::Html(DIALOG.replacen("{runs}", &encode_runs(runs), 1)));
-        document.to_page(TITLE)
+        document
     }
 
     /// The CSS class and a short impact summary for the named single failure.

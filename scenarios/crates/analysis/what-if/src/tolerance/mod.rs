@@ -670,7 +670,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         &self,
         source: &SourceCluster,
         tolerance: &ToleranceMatrix,
-    ) -> Result<String, WhatIfError> {
+    ) -> Result<render::document::Document, WhatIfError> {
         let cluster = &source.cluster;
         let (topics, _) = self.topics(cluster)?;
         let nodes = NodeKinds::new(cluster);

@@ -392,6 +392,7 @@ fn a_dialog_lists_or_counts_failures_with_different_impacts() {
     }
 
     let page = matrix.to_page(&[]);
+    let page = page.to_page(crate::matrix::TITLE);
     assert_eq!(page.matches("<h3>failure-").count(), 8);
     assert!(page.contains("2 similar failures not shown"));
 }

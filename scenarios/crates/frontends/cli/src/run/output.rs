@@ -90,8 +90,8 @@ impl RunOutput {
     /// Prints a run and writes its files. Returns `false` if the output is closed.
     pub fn add_run(&mut self, finished: &FinishedRun) -> bool {
         let is_open = self.print_run(finished);
-        self.write_files(finished);
         self.test_alerts(&finished.run);
+        self.write_files(finished);
         for reason in &finished.run.inconclusive_reasons {
             if reason.kind == InconclusiveKind::MissingClass {
                 let help = "add the class's jar, Maven artifact or source file to `jars`";
@@ -103,7 +103,8 @@ impl RunOutput {
 
     fn write_files(&mut self, finished: &FinishedRun) {
         let RunFiles { save, html, trace, metrics, .. } = &self.jobs.files;
-        let page = html.as_ref().and_then(|_| html::page(&finished.run));
+        let page =
+            html.as_ref().and_then(|_| html::page(&self.batch.conclude(finished.run.clone())));
         let files = [
             (save, finished.record.as_deref().map(str::as_bytes)),
             (html, page.as_deref().map(str::as_bytes)),
@@ -132,13 +133,17 @@ impl RunOutput {
                 operations: &BTreeMap::new(),
             };
             let args = &self.jobs.args;
-            let report =
-                args.monitoring.test_alerts(rules, cluster, &[case], vec![], vec![], args.json);
-            match report.map(|report| report.gate) {
-                Ok(Some(gate)) => {
-                    self.batch.add_result_of_all_runs("must-alert", gate.verdict, gate.reason);
+            match args.monitoring.test_alerts(rules, cluster, &[case], vec![], vec![]) {
+                Ok(report) => {
+                    terminal::print(&if args.json {
+                        json::line(ObjectType::Alerts, &report)
+                    } else {
+                        format!("\n{}", report.render(&self.style))
+                    });
+                    if let Some(gate) = report.gate {
+                        self.batch.add_result_of_all_runs("must-alert", gate.verdict, gate.reason);
+                    }
                 }
-                Ok(None) => {}
                 Err(error) => self.errors.push(error),
             }
         }

@@ -1,5 +1,6 @@
 //! `rehearsal what-if`: simulates node failures on the user's cluster and reports their impact.
 
+mod results;
 mod tolerance;
 
 use std::ops::RangeInclusive;
@@ -10,18 +11,18 @@ use cluster::Scope;
 use cluster::secrets::mask_text;
 use cluster::shell::quote;
 use machine::Duration;
-use monitoring::{FaultCase, Rules};
-use render::html;
-use render::sweep::junit_of_analysis;
+use monitoring::{AlertReport, FaultCase, Rules};
+use render::document::{Document, Text};
 use report::run::Verdict;
 use report::style::Style;
 use scenario::client::Acks;
 use what_if::{FailureMode, Question, SourceCluster, TopicSpec, WholeRun};
 
-use crate::ci_reports::JUnitArgs;
+use self::results::{Analysis, Page};
+use crate::ci_reports::{CiReports, JUnitArgs};
 use crate::diagnostics::exit_of;
 use crate::error::CommandError;
-use crate::json::ObjectType;
+use crate::json::{self, ObjectType};
 use crate::load::{self, ImportArgs};
 use crate::monitoring_args::MonitoringArgs;
 use crate::options::{CapacityArgs, JobsArgs, KafkaVersionArgs, SeedArgs};
@@ -192,9 +193,9 @@ fn parse_host(text: &str) -> Result<(String, String), String> {
 pub fn what_if(args: &WhatIfArgs) -> Exit {
     args.jobs.apply();
     signals::exit_on_stop_request();
-    // An earlier JUnit report must not survive an error in the inputs.
-    let cleared =
-        args.junit.open(&mut Outputs::new(args.output, args.files.clone()).with_json(args.json));
+    // An earlier report must not survive an error in the inputs.
+    let mut outputs = Outputs::new(args.output, args.files.clone()).with_json(args.json);
+    let cleared = CiReports::open(&args.junit, args.markdown.as_deref(), &mut outputs);
     exit_of(cleared.map_err(CommandError::Output).and_then(|_| analyse(args)))
 }
 
@@ -225,16 +226,13 @@ fn outputs(args: &WhatIfArgs, source: &SourceCluster, more_inputs: Vec<PathBuf>)
     Outputs::new(args.output, inputs.chain(more_inputs)).with_json(args.json)
 }
 
-/// Tests the alerts, and adds the result of `--must-alert` to the verdict and text of the analysis.
 fn test_alerts(
     args: &WhatIfArgs,
     rules: &Rules,
     source: &SourceCluster,
     runs: &[WholeRun],
     note: Option<String>,
-    verdict: &mut Verdict,
-    text: &mut String,
-) -> Result<(), CommandError> {
+) -> Result<AlertReport, CommandError> {
     let mut cases = Vec::new();
     for WholeRun { name, scenario, cluster, run, inferred_outages, operations, .. } in runs {
         let name = name.clone();
@@ -260,17 +258,7 @@ fn test_alerts(
          test alerts on lag or throughput, use `rehearsal run` with your own clients. A rule \
          for a topic that was left out matches no series";
     let notes = note.into_iter().chain([load.to_owned()]).collect();
-    let report = args.monitoring.test_alerts(rules, cluster, &cases, notes, unknowns, args.json)?;
-    if let Some(gate) = &report.gate {
-        let style = Style::default();
-        if gate.verdict > *verdict {
-            *verdict = gate.verdict;
-            // JUnit shows the first line as the reason.
-            text.insert_str(0, &gate.render(&style));
-        }
-        *text += &format!("\n{}", report.render(&style));
-    }
-    Ok(())
+    args.monitoring.test_alerts(rules, cluster, &cases, notes, unknowns)
 }
 
 /// Reports the errors that `check` finds. An analysis would describe a cluster that nobody wants.
@@ -289,21 +277,14 @@ fn report_errors(
         )
     };
     let mut outputs = outputs(args, source, Vec::new());
-    let junit = args.junit.open(&mut outputs)?;
-    let markdown = outputs.optional(args.markdown.as_deref(), Kind::Markdown)?;
-    if args.json {
-        let files = Vec::from_iter(args.files.iter().map(|file| file.display().to_string()));
-        terminal::print_json(ObjectType::Cluster, &inspect::inspect(&source.cluster, &files, 1));
-    } else {
-        terminal::print(&render(&terminal::stdout_style()));
-    }
-    if let Some(junit) = junit {
-        junit.write(junit_of_analysis(command, Verdict::Fail, &render(&Style::default())))?;
-    }
-    if let Some(markdown) = markdown {
-        markdown.write("**FAIL**: the cluster files have errors; run `rehearsal check`.\n")?;
-    }
-    Ok(Exit::Fail)
+    let reports = CiReports::open(&args.junit, args.markdown.as_deref(), &mut outputs)?;
+    let files = Vec::from_iter(args.files.iter().map(|file| file.display().to_string()));
+    let inspect = || json::line(ObjectType::Cluster, &inspect::inspect(&source.cluster, &files, 1));
+    let mut document = Document::default();
+    document.paragraph(Text::prose("The cluster files have errors; run `rehearsal check`."));
+    let json = args.json.then(inspect);
+    Analysis { verdict: Verdict::Fail, is_gate: false, render: &render, json, document, html: None }
+        .report(command, None, &reports)
 }
 
 fn analyse(args: &WhatIfArgs) -> Result<Exit, CommandError> {
@@ -374,7 +355,7 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, CommandError> {
     let mut outputs = outputs(args, &source, Vec::new());
     let save = outputs.optional(args.save.as_deref(), Kind::Scenario)?;
     let html = outputs.optional(args.html.as_deref(), Kind::Html)?;
-    let junit = args.junit.open(&mut outputs)?;
+    let reports = CiReports::open(&args.junit, None, &mut outputs)?;
 
     let saved_file = save.as_ref().and_then(OutputTarget::file);
     let directory = saved_file.and_then(Path::parent).unwrap_or(Path::new(""));
@@ -388,11 +369,23 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, CommandError> {
     let answer = what_if::answer(&question, &source, directory, &name)?;
     progress.finish_and_clear();
 
-    if args.json {
-        terminal::print_json(ObjectType::WhatIf, &answer);
-    } else {
-        terminal::print(&answer.render(&terminal::stdout_style()));
+    let mut alerts = None;
+    if let Some(rules) = &rules {
+        let runs = [what_if::run_whole(&question, &source, &answer)?];
+        alerts = Some(test_alerts(args, rules, &source, &runs, None)?);
     }
+    let analysis = Analysis {
+        verdict: answer.verdict,
+        is_gate: false,
+        render: &|style| answer.render(style),
+        json: args.json.then(|| json::line(ObjectType::WhatIf, &answer)),
+        document: Document::default(),
+        html: html.as_ref().map(|file| {
+            let command = question.command_line.clone();
+            (file, Page::Run(what_if::run_answer(&answer, &source, first_seed, command).into()))
+        }),
+    };
+    let exit = analysis.report(&question.command_line, alerts.as_ref(), &reports)?;
     if args.show {
         terminal::print(&format!("\n{}", answer.scenario));
     }
@@ -404,21 +397,5 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, CommandError> {
         let words: Vec<_> = [quote(&name)].into_iter().chain(args.import.read.words()).collect();
         terminal::print_to_stderr(&format!("\nto run it: rehearsal run {}\n", words.join(" ")));
     }
-
-    if let Some(html) = &html {
-        let run = what_if::run_answer(&answer, &source, first_seed, question.command_line.clone());
-        let page = html::page(&run).expect("the run was recorded");
-        html.write(page)?;
-    }
-
-    let mut verdict = answer.verdict;
-    let mut text = answer.render(&Style::default());
-    if let Some(rules) = &rules {
-        let runs = [what_if::run_whole(&question, &source, &answer)?];
-        test_alerts(args, rules, &source, &runs, None, &mut verdict, &mut text)?;
-    }
-    if let Some(junit) = junit {
-        junit.write(junit_of_analysis(&question.command_line, verdict, &text))?;
-    }
-    Ok(verdict.into())
+    Ok(exit)
 }

@@ -6,8 +6,6 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueHint};
 use machine::Duration;
 use monitoring::Rules;
-use render::sweep::junit_of_analysis;
-use report::run::Verdict;
 use report::style::Style;
 use scenario::client::Acks;
 use scenario::stored_format::FormatError;
@@ -15,9 +13,11 @@ use what_if::matrix::ToleranceMatrix;
 use what_if::matrix::gate::{BaselineCheck, Weakness};
 use what_if::{FailureMode, Question, SourceCluster, ToleranceAnalyzer, ToleranceOptions};
 
+use super::results::{Analysis, Page};
 use super::{WhatIfArgs, outputs, read_source, test_alerts};
+use crate::ci_reports::CiReports;
 use crate::error::{CommandError, OutputError};
-use crate::json::ObjectType;
+use crate::json::{self, ObjectType};
 use crate::output::{Kind, OutputTarget};
 use crate::progress;
 use crate::terminal::{self, Exit};
@@ -77,8 +77,7 @@ struct ToleranceFiles {
     /// The destinations of `reassignment.json` and `configs.sh`.
     fixes: Option<[OutputTarget; 2]>,
     html: Option<OutputTarget>,
-    markdown: Option<OutputTarget>,
-    junit: Option<OutputTarget>,
+    reports: CiReports,
     baseline: Option<OutputTarget>,
 }
 
@@ -110,9 +109,8 @@ impl ToleranceFiles {
         }
         Ok(Self {
             fixes,
-            junit: all_args.junit.open(&mut outputs)?,
+            reports: CiReports::open(&all_args.junit, all_args.markdown.as_deref(), &mut outputs)?,
             html: outputs.optional(all_args.html.as_deref(), Kind::Html)?,
-            markdown: outputs.optional(all_args.markdown.as_deref(), Kind::Markdown)?,
             baseline: outputs.optional(baseline, Kind::Baseline)?,
         })
     }
@@ -153,91 +151,71 @@ pub fn tolerance(
         .map(|before| ToleranceAnalyzer::new(&question, &options, &on_progress).tolerance(&before))
         .transpose()?;
     let mut tolerance = analyzer.tolerance(source)?;
+    if let Some(before) = &before {
+        tolerance.add_doubts_about(before);
+    }
     if !args.is_gate() || all_args.html.is_some() || all_args.markdown.is_some() {
         analyzer.add_fixes(source, &mut tolerance)?;
     }
 
-    let mut reports = Vec::new();
-    if let Some(html) = &files.html {
-        reports.push((html, analyzer.page(source, &tolerance)?));
-    }
-    let worst_cases = match rules {
-        Some(_) => Some(what_if::run_worst_cases(&question, source, &tolerance)?),
-        None => None,
-    };
+    let page = files.html.as_ref().map(|_| analyzer.page(source, &tolerance)).transpose()?;
+    let worst_cases = rules.map(|_| what_if::run_worst_cases(&question, source, &tolerance));
     progress.finish_and_clear();
-    if let Some(markdown) = &files.markdown {
-        reports.push((markdown, tolerance.to_markdown(before.as_ref())));
+    let html = files.html.as_ref().zip(page.map(Page::Table));
+    let mut alerts = None;
+    if let (Some(rules), Some((runs, note))) = (rules, worst_cases.transpose()?) {
+        alerts = Some(test_alerts(all_args, rules, source, &runs, note)?);
     }
 
-    let (mut verdict, mut text) = if args.is_gate() {
-        evaluate(tolerance, &baseline, files.baseline.as_ref(), all_args)?
+    let table = tolerance.markdown_document(before.as_ref());
+    let exit;
+    if args.is_gate() {
+        let mut words = ["PASS", "FAIL", "INCONCLUSIVE"];
+        if args.may_restart.is_some() {
+            tolerance.subtract_existing_impact();
+            tolerance.subtract_unused();
+            words = ["YES", "NO", "NOT SURE"];
+        }
+        let mut gate = BaselineCheck::new(&tolerance, &baseline);
+        if let Some(destination) = &files.baseline {
+            destination.write(gate.to_baseline())?;
+            // The verdict uses the updated baseline, which accepts the weaknesses just found.
+            gate = BaselineCheck::new(&tolerance, &gate.new);
+        }
+
+        let mut document = gate.document(&tolerance, args.all);
+        document.blocks.extend(table.blocks);
+        let object = || serde_json::json!({ "gate": gate, "fault_tolerance": tolerance });
+        let analysis = Analysis {
+            verdict: gate.verdict,
+            is_gate: true,
+            render: &|style| gate.render(&tolerance, words, args.all, style),
+            json: all_args.json.then(|| json::line(ObjectType::FaultToleranceGate, &object())),
+            document,
+            html,
+        };
+        exit = analysis.report(&question.command_line, alerts.as_ref(), &files.reports)?;
     } else {
-        print_table(&tolerance, before.as_ref(), all_args);
+        let render = |style: &Style| match &before {
+            Some(before) => tolerance.render_comparison(before, style),
+            None => tolerance.render(args.all, style),
+        };
+        let json = all_args.json.then(|| match &before {
+            Some(before) => json::line(
+                ObjectType::FaultToleranceComparison,
+                &serde_json::json!({ "before": before, "after": tolerance }),
+            ),
+            None => json::line(ObjectType::FaultTolerance, &tolerance),
+        });
+        let verdict = tolerance.result;
+        let analysis =
+            Analysis { verdict, is_gate: false, render: &render, json, document: table, html };
+        exit = analysis.report(&question.command_line, alerts.as_ref(), &files.reports)?;
         if let Some(fixes) = &files.fixes {
             write_fixes(fixes, &tolerance)?;
         }
-        (tolerance.result, tolerance.render(args.all, &Style::default()))
-    };
-
-    reports.iter().try_for_each(|(destination, text)| destination.write(text))?;
-    if let (Some(rules), Some((runs, note))) = (rules, worst_cases) {
-        test_alerts(all_args, rules, source, &runs, note, &mut verdict, &mut text)?;
     }
-    if let Some(junit) = &files.junit {
-        junit.write(junit_of_analysis(&question.command_line, verdict, &text))?;
-    }
-    Ok(verdict.into())
-}
-
-fn print_table(tolerance: &ToleranceMatrix, before: Option<&ToleranceMatrix>, args: &WhatIfArgs) {
-    let style = terminal::stdout_style();
-    match (before, args.json) {
-        (None, true) => terminal::print_json(ObjectType::FaultTolerance, tolerance),
-        (Some(before), true) => terminal::print_json(
-            ObjectType::FaultToleranceComparison,
-            &serde_json::json!({ "before": before, "after": tolerance }),
-        ),
-        (None, false) => terminal::print(&tolerance.render(args.tolerance.all, &style)),
-        (Some(before), false) => terminal::print(&tolerance.render_comparison(before, &style)),
-    };
-}
-
-/// Prints the result of a gate. Returns its verdict and its text without colours.
-fn evaluate(
-    mut tolerance: ToleranceMatrix,
-    baseline: &[Weakness],
-    new_baseline: Option<&OutputTarget>,
-
-    all_args: &WhatIfArgs,
-) -> Result<(Verdict, String), CommandError> {
-    let args = &all_args.tolerance;
-    let mut words = ["PASS", "FAIL", "INCONCLUSIVE"];
-    if args.may_restart.is_some() {
-        tolerance.subtract_existing_impact();
-        tolerance.subtract_unused();
-        words = ["YES", "NO", "NOT SURE"];
-    }
-
-    let mut gate = BaselineCheck::new(&tolerance, baseline);
-    let update = new_baseline.map(|destination| (destination, gate.to_baseline()));
-    if update.is_some() {
-        // The verdict uses the updated baseline, which accepts the weaknesses just found.
-        gate = BaselineCheck::new(&tolerance, &gate.new);
-    }
-
-    if all_args.json {
-        terminal::print_json(
-            ObjectType::FaultToleranceGate,
-            &serde_json::json!({ "gate": gate, "fault_tolerance": tolerance }),
-        );
-    } else {
-        terminal::print(&gate.render(&tolerance, words, args.all, &terminal::stdout_style()));
-    }
-    if let Some((destination, text)) = update {
-        destination.write(text)?;
-    }
-    Ok((gate.verdict, gate.render(&tolerance, words, args.all, &Style::default())))
+    Ok(exit)
 }
 
 fn read_baseline(path: &Path) -> Result<Vec<Weakness>, CommandError> {

@@ -1,6 +1,7 @@
 //! End-to-end tests of the command: its output on stdout and stderr, and its exit codes.
 
 mod agreement;
+mod agreement_of_analyses;
 mod applications;
 mod chaos;
 mod cluster;
