@@ -69,13 +69,14 @@ fn assert_all_formats_say(directory: &Path, line: &str, verdict: Verdict) {
     // Without a gate, an analysis that passes only describes the cluster.
     if verdict != Pass || line.contains("--must-survive") {
         for report in reports {
-            assert_has(report.lines().next().unwrap_or_default(), &[verdict.word()]);
+            // The answer to a question starts with that question.
+            let mut lines = report.lines().filter(|line| !line.starts_with("What if"));
+            assert_has(lines.next().unwrap_or_default(), &[verdict.word()]);
         }
         if line.contains("report.html") {
             let page = read("report.html");
             let title = ["Passed", "Failed", "Inconclusive"][code.unwrap_or_default() as usize];
-            let has = |word: &str| page.contains(&format!(">{word}<"));
-            assert!(page.contains(&format!("· {title}</title>")) || has(verdict.word()), "{line}");
+            assert!(page.contains(&format!(">{title}<")) && !page.contains("· Passed</title>"));
         }
     }
 }

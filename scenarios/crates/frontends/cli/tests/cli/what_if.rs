@@ -84,7 +84,7 @@ fn errors_that_are_not_simulated_are_also_reported() {
         assert_eq!(output.code, Some(1), "{}{}", output.out, output.err);
         assert_has(&output.out, &["error V03"]);
     }
-    assert_has(&std::fs::read_to_string(markdown).expect("the file was written"), &["**FAIL**"]);
+    assert_has(&std::fs::read_to_string(markdown).expect("the file was written"), &["# FAIL"]);
 }
 
 #[test]
