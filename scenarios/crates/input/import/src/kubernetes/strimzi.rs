@@ -278,10 +278,14 @@ fn add_pool(
 ) {
     let common = kafka.at("spec.kafka").unwrap_or(kafka);
     let spec = pool.and_then(|pool| pool.at("spec")).unwrap_or(common);
-    // A pool's template replaces the cluster's template entirely.
-    let template = spec.at("template").or(common.at("template"));
-    let mut template =
-        pod_template(importer, kafka, "kafka", template.and_then(|template| template.at("pod")));
+    // Strimzi 0.49 merges the two templates by property (proposal 118), and is required by the v1
+    // API and by Kafka 4.2. Before, a pool's template replaced that of the cluster.
+    let version = common.get_text("version").and_then(|text| text.parse::<cluster::Version>().ok());
+    let merges = kafka.get_text("apiVersion") == Some("kafka.strimzi.io/v1")
+        || version.is_some_and(|version| version.is_at_least(4, 2));
+    let inherits = merges || spec.at("template").is_none();
+    let pod = spec.at("template.pod").or(common.at("template.pod").filter(|_| inherits));
+    let mut template = pod_template(importer, kafka, "kafka", pod);
     let storage = spec.at("storage").or(common.at("storage"));
     if !storage.is_some_and(has_known_type) {
         let message = "the files do not show whether the pods keep their data";
