@@ -121,6 +121,35 @@ pub(super) fn check_dedicated_controller(script: &mut StartScript<'_, '_>) {
     }
 }
 
+/// K02: the variables that the `configure` scripts of Apache and Confluent require for advertised
+/// listeners whose names contain `SSL` or `SASL_`.
+pub(super) fn check_security_variables(script: &mut StartScript<'_, '_>) {
+    let Some(advertised) = script.variable("KAFKA_ADVERTISED_LISTENERS") else { return };
+    let mut required = Vec::new();
+    if advertised.value.contains("SSL://") {
+        required.extend(["KEYSTORE_FILENAME", "KEY_CREDENTIALS", "KEYSTORE_CREDENTIALS"]);
+        if matches!(&*script.value_or("KAFKA_SSL_CLIENT_AUTH", ""), "required" | "requested") {
+            required.extend(["TRUSTSTORE_FILENAME", "TRUSTSTORE_CREDENTIALS"]);
+        }
+    }
+    let mut required = Vec::from_iter(required.iter().map(|name| format!("KAFKA_SSL_{name}")));
+    if advertised.value.split_once("SASL_").is_some_and(|(_, rest)| rest.contains("://")) {
+        required.push("KAFKA_OPTS".to_owned());
+    }
+
+    // A variable whose value is unknown may well be set in the real deployment.
+    let environment = &script.service.environment;
+    let may_be_set = |name: &String| {
+        let found = environment.iter().find(|variable| variable.name == *name);
+        found.is_some_and(|variable| !variable.is_known || !variable.value.is_empty())
+    };
+    if let Some(name) = required.iter().find(|name| !may_be_set(name)) {
+        let message = format!("{name} is required.");
+        let help = format!("set {name}, or give the listener a name without `SSL` and `SASL_`");
+        script.fail(FindingCode::MissingVariable, &advertised.span, &message, help);
+    }
+}
+
 /// K02: checks for required variables. The scripts support KRaft since 7.4, and only KRaft since
 /// 8.0.
 fn check_required_variables(script: &mut StartScript<'_, '_>) {
@@ -182,6 +211,7 @@ pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
         check_required_variables(script);
     }
     check_dedicated_controller(script);
+    check_security_variables(script);
 
     for key in ["advertised.port", "advertised.host", "host", "port"] {
         let name = format!("KAFKA_{}", key.to_uppercase().replace('.', "_"));

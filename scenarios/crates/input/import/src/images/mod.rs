@@ -125,7 +125,8 @@ fn kafka_config_in(importer: &Importer<'_>, service: &Service, mount: &Mount) ->
         _ => return None,
     };
     let source = mount.source.as_ref().filter(|source| source.contains('/'))?;
-    let text = importer.read(&importer.resolve_path(&format!("{source}{below}")))?;
+    // Only the container's user may be allowed to read a mounted data directory.
+    let text = importer.try_read(&importer.resolve_path(&format!("{source}{below}"))).ok()?;
     let entries = properties::parse(&text);
     let keys: Vec<&str> = entries.iter().map(|entry| entry.key.trim()).collect();
     let has_broker_key = keys.contains(&"broker.id") || keys.contains(&"log.dirs");

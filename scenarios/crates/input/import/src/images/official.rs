@@ -10,7 +10,9 @@
 use cluster::Property;
 use report::finding_code::FindingCode;
 
-use super::confluent::{bind_all_addresses, check_dedicated_controller, variable_to_key};
+use super::confluent::{
+    bind_all_addresses, check_dedicated_controller, check_security_variables, variable_to_key,
+};
 use super::start_script::StartScript;
 use crate::properties;
 use crate::storage_tool::ClusterIdArgument;
@@ -52,6 +54,7 @@ const DEFAULT_CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 pub(super) fn run_broker(script: &mut StartScript<'_, '_>) {
     let is_mounted = script.read_image_config();
     check_dedicated_controller(script);
+    check_security_variables(script);
     script.set_prefixed("KAFKA_", |name| name == "VERSION", variable_to_key);
 
     if script.properties.is_empty() {
