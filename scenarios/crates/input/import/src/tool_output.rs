@@ -241,7 +241,9 @@ impl ToolOutput {
         let settings = self.settings_of(*brokers.first()?);
         let setting = |key: &str| Some(&*settings.iter().rfind(|line| line.key == key)?.value);
 
-        let servers = setting("zookeeper.connect").map(|list| list.split(',').count());
+        let has_roles = setting("process.roles").is_some_and(|roles| !roles.is_empty());
+        let connect = setting("zookeeper.connect").filter(|_| !has_roles);
+        let servers = connect.map(|list| list.split(',').count());
         let listed = ListedController::all(&setting).into_iter().filter_map(|voter| voter.id);
         let voters: Vec<i32> = if self.voters.is_empty() && servers.is_none() {
             listed.collect()
@@ -249,9 +251,7 @@ impl ToolOutput {
             self.voters.iter().copied().collect()
         };
 
-        let is_kraft = !voters.is_empty()
-            || setting("process.roles").is_some()
-            || (servers.is_none() && self.has_topic_ids);
+        let is_kraft = !voters.is_empty() || has_roles || (servers.is_none() && self.has_topic_ids);
         // A configured protocol version is only a lower bound.
         let pinned = setting(PROTOCOL_VERSION).and_then(DetectedVersion::parse);
         let written = self.version.or(pinned.map(DetectedVersion::as_assumed));

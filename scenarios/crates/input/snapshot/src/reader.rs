@@ -284,7 +284,9 @@ impl SnapshotReader {
             let mut all = settings(&result, |entry| {
                 entry.value.as_ref().is_some_and(|value| !value.is_empty())
             });
-            self.zookeeper_connect = all.remove("zookeeper.connect");
+            // A KRaft broker ignores a `zookeeper.connect` that is left from before its migration.
+            let is_kraft = all.contains_key("process.roles");
+            self.zookeeper_connect = all.remove("zookeeper.connect").filter(|_| !is_kraft);
             self.static_voters = all.remove("controller.quorum.voters");
             self.protocol_version = default_of(&result, "inter.broker.protocol.version");
             self.has_several_log_dirs |= all.get("log.dirs").is_some_and(|list| list.contains(','));
