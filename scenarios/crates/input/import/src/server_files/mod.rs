@@ -167,9 +167,15 @@ fn place_zookeepers<'s>(
             break;
         }
 
-        let shared = servers.iter().find(|(other, _)| {
-            let is_same_directory = other.file.directory() == config.file.directory();
-            is_same_directory && other.is_single_host_ensemble() && config.is_single_host_ensemble()
+        let shared = servers.iter().find(|(other, _)| match config.address() {
+            Some(address) => other.address().is_some_and(|its| its.eq_ignore_ascii_case(address)),
+            // Loopback addresses work only if the whole ensemble is on one machine.
+            None => {
+                let is_same_directory = other.file.directory() == config.file.directory();
+                is_same_directory
+                    && other.is_single_host_ensemble()
+                    && config.is_single_host_ensemble()
+            }
         });
         let host = match shared {
             Some((_, host)) => *host,
