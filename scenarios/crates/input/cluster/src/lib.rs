@@ -15,6 +15,7 @@ pub mod setting_origins;
 pub mod shell;
 mod size;
 mod startup_failure;
+pub mod text;
 mod unknown;
 mod values;
 mod versions;
