@@ -39,13 +39,20 @@ impl<'c> Case<'c> {
     pub fn new(scenario: &Scenario, cluster: &'c Cluster, seed: u64) -> Self {
         let mut case = Self::of_plan(make_plan(scenario, cluster, seed), cluster);
         case.inputs.original = Original::of(scenario, cluster, seed);
+        if !scenario.source.replaced.is_empty() {
+            let names = scenario.source.replaced.join(", ");
+            case.inputs
+                .warnings
+                .push(format!("the cluster's files replace the scenario's {names}"));
+        }
         case
     }
 
     /// Like [`Self::new`], for an analysis that has edited the plan. Its run is not compared with
     /// a saved one.
     pub fn of_plan(plan: Plan, cluster: &'c Cluster) -> Self {
-        let inputs = CaseInputs { findings: cluster_files::findings(cluster), original: None };
+        let inputs =
+            CaseInputs { findings: cluster_files::findings(cluster), ..CaseInputs::default() };
         Self { plan, cluster, engine: Engine::MODEL, inputs }
     }
 

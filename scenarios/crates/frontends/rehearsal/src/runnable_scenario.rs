@@ -62,7 +62,7 @@ impl Scenario {
     pub fn open(path: impl AsRef<Path>) -> Result<Self, ScenarioError> {
         let path = path.as_ref();
         let name = path.display().to_string();
-        let text = std::fs::read_to_string(path).map_err(|error| {
+        let text = cluster::text::read(path).map_err(|error| {
             let help = "relative paths in tests are resolved from the package root";
             ScenarioError::in_file(&name, format!("cannot read `{name}`: {error}")).with_help(help)
         })?;
@@ -144,14 +144,21 @@ impl Scenario {
     /// Lets the scenario and its cluster files refer to files in a directory outside their project.
     pub fn allow_read(mut self, directory: impl Into<PathBuf>) -> Self {
         self.import_options.readable.push(directory.into());
-        self
+        self.yield_to_target()
     }
 
     /// Runs the scenario on this cluster instead of its own. Accepts the paths of one or more
-    /// cluster files. Errors in these files are reported when the scenario is run. Requires the
-    /// feature `import`.
+    /// cluster files, whose topics and settings replace those of the scenario. Errors in these
+    /// files are reported when the scenario is run. Requires the feature `import`.
     pub fn on(mut self, cluster: impl Into<TargetCluster>) -> Self {
         self.target = cluster.into();
+        self.yield_to_target()
+    }
+
+    fn yield_to_target(mut self) -> Self {
+        if let Ok(Some(imported)) = self.target.import(&self.scenario, &self.import_options) {
+            self.scenario.yield_to(&imported);
+        }
         self
     }
 

@@ -73,7 +73,8 @@ pub use expect::known_issue;
 pub use expression::{cluster_query, condition, selector};
 pub use model::{SavedBy, Scenario};
 pub use parser::{
-    parse, parse_application_options, parse_with_application, parse_with_patches, read_cluster,
+    parse, parse_application_options, parse_for, parse_with_application, parse_with_patches,
+    read_cluster,
 };
 pub use scenario_error::{ScenarioError, render_diagnostics};
 pub use seeds::parse_seeds;

@@ -1,5 +1,6 @@
 //! Parses a scenario file into a [`Scenario`], and reports errors with their source locations.
 
+use cluster::Cluster;
 use cluster::diagnostic::Diagnostic;
 use machine::SortedMap;
 use report::apache_build::ApacheBuild;
@@ -25,7 +26,17 @@ use crate::{application, expect};
 /// Node names are only checked if the cluster is defined in the file itself. Otherwise use
 /// [`Scenario::check`].
 pub fn parse(source: &str, file: &str) -> Result<Scenario, Vec<Diagnostic>> {
-    parse_changed(source, file, &[], None)
+    parse_changed(source, file, &[], None, None)
+}
+
+/// Like [`parse`], for a run on `imported` if there is one: see [`Scenario::yield_to`]. The scenario
+/// may use the topics of that cluster without defining them.
+pub fn parse_for(
+    source: &str,
+    file: &str,
+    imported: Option<&Cluster>,
+) -> Result<Scenario, Vec<Diagnostic>> {
+    parse_changed(source, file, &[], None, imported)
 }
 
 /// Like [`parse`], but the keys in each patch override those in the file. Tables are merged, and
@@ -35,7 +46,7 @@ pub fn parse_with_patches(
     file: &str,
     patches: &[&DeTable<'_>],
 ) -> Result<Scenario, Vec<Diagnostic>> {
-    parse_changed(source, file, patches, None)
+    parse_changed(source, file, patches, None, None)
 }
 
 /// Like [`parse`], but applies `overrides` to the `[application]` table, which is created if the
@@ -45,7 +56,7 @@ pub fn parse_with_application(
     file: &str,
     overrides: ApplicationOverrides<'_>,
 ) -> Result<Scenario, Vec<Diagnostic>> {
-    parse_changed(source, file, &[], Some(overrides))
+    parse_changed(source, file, &[], Some(overrides), None)
 }
 
 /// Parses an options file for `rehearsal test`, which has only an `[application]` table. Returns
@@ -71,6 +82,7 @@ fn parse_changed(
     file: &str,
     patches: &[&DeTable<'_>],
     overrides: Option<ApplicationOverrides<'_>>,
+    imported: Option<&Cluster>,
 ) -> Result<Scenario, Vec<Diagnostic>> {
     let cx = FileContext::new(file, source);
     let mut document = cx.parse_toml(source);
@@ -85,7 +97,11 @@ fn parse_changed(
     }
     if let Some(scenario) = &mut scenario {
         scenario.mask_settings();
-        validation::check_relations(scenario, scenario.build_cluster(None).as_ref(), &cx);
+        if let Some(imported) = imported {
+            scenario.yield_to(imported);
+        }
+        let cluster = scenario.build_cluster(imported.cloned());
+        validation::check_relations(scenario, cluster.as_ref(), &cx);
     }
     cx.finish(scenario)
 }

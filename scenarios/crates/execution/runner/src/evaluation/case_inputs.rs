@@ -8,6 +8,7 @@ use super::saved_run::Original;
 #[derive(Clone, Default)]
 pub(crate) struct CaseInputs {
     pub findings: Vec<Finding>,
+    pub warnings: Vec<String>,
     /// Set if the run is the replay of a saved run.
     pub original: Option<Original>,
 }

@@ -57,7 +57,7 @@ fn available_bytes() -> u64 {
 }
 
 fn read_number(file: &str, label: &str) -> Option<u64> {
-    let text = std::fs::read_to_string(file).ok()?;
+    let text = cluster::text::read(file).ok()?;
     text.split_once(label)?.1.split_whitespace().next()?.parse().ok()
 }
 

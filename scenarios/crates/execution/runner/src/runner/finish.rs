@@ -103,7 +103,7 @@ impl Runner<'_> {
         self.recorder.log_entries(&mut self.log);
 
         let not_simulated = self.plan.not_simulated.clone();
-        let mut warnings = self.warnings;
+        let mut warnings = [inputs.warnings, self.warnings].concat();
         warnings.extend(summary::foreign_cluster(&self.deployment));
         warnings.extend(summary::offline_log_dirs(&self.deployment));
         inconclusive.extend(verdict::unobserved_exit(&impact, &self.deployment));

@@ -7,5 +7,6 @@ pub mod mechanisms;
 pub mod quorum_changes;
 pub mod section;
 pub(crate) mod topic;
+mod user_cluster;
 pub mod versions;
 pub mod zoo_cfg;

@@ -83,6 +83,8 @@ pub struct Source {
     /// of its own.
     pub(crate) approximations: Vec<Located<NotSimulated>>,
     pub kafka_versions: StatedVersions,
+    /// The topics and settings in the file that those of the user's cluster have replaced.
+    pub replaced: Vec<String>,
     /// The calls in the user's Rust code that added parts of the scenario.
     call_sites: Vec<CallSite>,
 }
@@ -170,6 +172,7 @@ impl FileContext {
             mentions: mentions.into(),
             approximations: self.approximations.take(),
             kafka_versions: self.kafka_versions.take(),
+            replaced: Vec::new(),
             call_sites: self.call_sites.clone(),
         }
     }
