@@ -1,6 +1,11 @@
 //! Embeds the scenario library, the lessons and the puzzles in the binary, sorted by file name. The
 //! directories are symbolic links, which `cargo package` replaces with the actual files.
 
+#![expect(
+    clippy::disallowed_methods,
+    reason = "it reads a link that Git has checked out as a file"
+)]
+
 use std::env;
 use std::fmt::Write as _;
 use std::fs;

@@ -55,7 +55,7 @@ pub fn read_source(
             .with_help("list the other files in its `from = [...]`"));
     }
 
-    let text = std::fs::read_to_string(toml)
+    let text = cluster::text::read(toml)
         .map_err(|error| ScenarioError::in_file(&name, format!("cannot read `{name}`: {error}")))?;
     source_with(scenario::read_cluster(&text, &name)?, options, &import_files_with)
 }

@@ -478,7 +478,7 @@ fn parse_driver_state(line: &str) -> Option<DriverState> {
 
 /// The cluster id that a broker obtained from ZooKeeper.
 fn stored_cluster_id(node: &NodeLayout) -> Option<String> {
-    let text = fs::read_to_string(node.data_dir().join("meta.properties")).ok()?;
+    let text = cluster::text::read(node.data_dir().join("meta.properties")).ok()?;
     text.lines().find_map(|line| line.strip_prefix("cluster.id=")).map(str::to_owned)
 }
 

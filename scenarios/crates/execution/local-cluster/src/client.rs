@@ -97,7 +97,7 @@ pub fn fence_broker(controller: SocketAddr, id: i32) -> bool {
 /// if it is not serving clients.
 pub fn server_mode(server: SocketAddr) -> Option<String> {
     let (stream, _origin) = connect_and_send(server, b"srvr").ok()?;
-    let text = io::read_to_string(stream).ok()?;
+    let text = cluster::text::Reader::EXACT.read_from(stream).ok()?;
     text.lines().find_map(|line| line.strip_prefix("Mode: ")).map(str::to_owned)
 }
 

@@ -45,7 +45,7 @@ pub fn running_clusters() -> Vec<String> {
         if !matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
             // No process holds the lock, so the file is stale.
             let _ = fs::remove_file(path);
-        } else if let Ok(url) = io::read_to_string(file) {
+        } else if let Ok(url) = cluster::text::Reader::EXACT.read_from(file) {
             urls.push(url);
         }
     }

@@ -261,9 +261,9 @@ type AnyError = Box<dyn std::error::Error>;
 /// Creates the CA. Its key is kept in the data directory, so clients still trust the cluster after
 /// a restart with the same `--data`.
 fn certificate_authority(directory: &Path) -> Result<CertifiedIssuer<'static, KeyPair>, AnyError> {
-    let key = match std::fs::read_to_string(directory.join(CA_KEY_FILE)) {
+    let key = match cluster::text::read(directory.join(CA_KEY_FILE)) {
         Ok(text) => KeyPair::try_from(&PrivatePkcs8KeyDer::from_pem_slice(text.as_bytes())?)?,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => KeyPair::generate()?,
+        Err(cluster::text::ReadError::Absent) => KeyPair::generate()?,
         Err(error) => return Err(error.into()),
     };
     write_private_file(&directory.join(CA_KEY_FILE), &pem("PRIVATE KEY", key.serialized_der()))?;

@@ -349,7 +349,7 @@ fn read_recordings(
     let name = path.display().to_string();
     let failed =
         |why: String, help| CommandError::unusable_file(&name, format!("`{name}`: {why}"), help);
-    let text = std::fs::read_to_string(path).map_err(|error| failed(error.to_string(), None))?;
+    let text = cluster::text::read(path).map_err(|error| failed(error.to_string(), None))?;
     let help = "create a recording with `rehearsal confirm --record`";
     let mut recordings = RealRecording::parse_all(&text)
         .map_err(|error| CommandError::unreadable_format(path, &error, Some(help)))?;

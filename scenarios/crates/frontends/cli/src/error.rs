@@ -35,7 +35,7 @@ pub enum CommandError {
     },
     Read {
         file: String,
-        cause: io::Error,
+        cause: cluster::text::ReadError,
         help: Option<&'static str>,
     },
     Output(#[from] OutputError),

@@ -50,7 +50,7 @@ pub fn format(args: &FormatArgs) -> Exit {
 
 /// Formats the file, unless `only_check` is set. Returns `true` if the file needed formatting.
 fn format_file(file: &str, only_check: bool) -> Result<bool, CommandError> {
-    let source = std::fs::read_to_string(file).map_err(|cause| CommandError::Read {
+    let source = cluster::text::Reader::EXACT.read(file).map_err(|cause| CommandError::Read {
         file: file.to_owned(),
         cause,
         help: None,

@@ -193,7 +193,7 @@ fn encode(response: Response) -> hyper::http::Result<hyper::Response<Full<Bytes>
 
 #[cfg(test)]
 mod tests {
-    use std::io::{Read, Write};
+    use std::io::Write;
 
     use super::*;
 
@@ -219,8 +219,8 @@ mod tests {
             let rest = "Connection: close\r\nContent-Length: 1\r\n\r\nx";
             let request = format!("POST /{token}/a/b?c HTTP/1.1\r\n{headers}\r\n{rest}");
             stream.write_all(request.as_bytes()).expect("the request is sent");
-            let mut response = String::new();
-            stream.read_to_string(&mut response).expect("the server responds");
+            let response = cluster::text::Reader::EXACT.read_from(stream);
+            let response = response.expect("the server responds");
             assert!(response.contains(expected), "{request}\n{response}");
         }
     }

@@ -1,12 +1,12 @@
 //! Loads the scenarios named on the command line, and validates each against its cluster.
 
 use std::borrow::Cow;
-use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
 use cluster::secrets::{MASK, mask_value};
 use cluster::shell::quote;
+use cluster::text::{ReadError, Reader};
 use cluster::{Cluster, Version};
 use explore::chaos::ChaosSource;
 use import::{ImportOptions, import_files_with};
@@ -588,7 +588,7 @@ pub fn load_scenario(
     imported: Option<&Cluster>,
     options: &ImportOptions,
 ) -> Result<LoadedScenario, CommandError> {
-    let scenario = scenario::parse(&read_text(name)?, name)?;
+    let scenario = scenario::parse_for(&read_text(name)?, name, imported)?;
     let cluster = imported.map_or(TargetCluster::FromScenario, TargetCluster::from);
     let cluster = cluster.resolve_with(&scenario, options)?;
     let path = name.to_owned();
@@ -617,16 +617,7 @@ pub fn check_saveable(files: &[PathBuf]) -> Result<(), CommandError> {
     ))
 }
 
-/// The maximum size of a scenario file.
-const SCENARIO_BYTES_MAX: usize = 1 << 20;
-
-/// Reads at most one byte more than the size limit, because a file such as `/dev/zero` never ends.
-fn read_start(path: &Path) -> std::io::Result<String> {
-    let mut text = String::new();
-    let file = std::fs::File::open(path)?;
-    file.take(SCENARIO_BYTES_MAX as u64 + 1).read_to_string(&mut text)?;
-    Ok(text)
-}
+const SCENARIO_READER: Reader = Reader { bytes_max: 1 << 20, ..Reader::DEFAULT };
 
 pub fn has_cluster_extension(path: &Path) -> bool {
     let extension = path.extension().and_then(|extension| extension.to_str());
@@ -637,11 +628,7 @@ pub fn has_cluster_extension(path: &Path) -> bool {
 pub fn read_text(name: &str) -> Result<String, ScenarioError> {
     let path = Path::new(name);
     let is_bare = !name.contains(['/', '\\']);
-    let (message, help) = match read_start(path) {
-        Ok(text) if text.len() > SCENARIO_BYTES_MAX => {
-            let message = format!("`{name}` is larger than {} KiB", SCENARIO_BYTES_MAX >> 10);
-            (message, "split it into several scenarios".to_owned())
-        }
+    let (message, help) = match SCENARIO_READER.read(path) {
         Ok(_) if has_cluster_extension(path) => {
             let help = format!(
                 "inspect it with `rehearsal check {name}`, or run a scenario on it with \
@@ -650,13 +637,16 @@ pub fn read_text(name: &str) -> Result<String, ScenarioError> {
             (format!("`{name}` is a cluster file, not a scenario"), help)
         }
         Ok(text) => return Ok(text),
+        Err(ReadError::Unreadable(cause)) if !path.is_dir() => {
+            return Err(ScenarioError::in_file(name, format!("cannot read `{name}`: {cause}")));
+        }
         Err(error) => match library::find_scenario(name) {
             Some(scenario) => return Ok(scenario.source.to_owned()),
             None if path.is_dir() => {
                 let help = format!("rehearsal run {}/*.toml", name.trim_end_matches('/'));
                 (format!("`{name}` is a directory, not a scenario"), help)
             }
-            None if error.kind() == ErrorKind::NotFound && is_bare => {
+            None if is_bare => {
                 let message = format!("no file or built-in scenario named `{name}`");
                 (message, library::suggestion(name))
             }

@@ -48,7 +48,7 @@ pub fn parse_naming(name: &str) -> Result<Arc<Naming>, String> {
     if let Some(preset) = NamingPreset::ALL.into_iter().find(|preset| preset.name() == name) {
         return Ok(Arc::new(Naming::from(preset)));
     }
-    let text = std::fs::read_to_string(name).map_err(|cause| {
+    let text = cluster::text::read(name).map_err(|cause| {
         let presets = NamingPreset::ALL.map(NamingPreset::name).join(", ");
         format!("expected {presets} or a readable file: {cause}")
     })?;
@@ -103,7 +103,7 @@ impl MonitoringArgs {
         let mut sources = Vec::new();
         for path in &self.alerts {
             let name = path.display().to_string();
-            match std::fs::read_to_string(path) {
+            match cluster::text::read(path) {
                 Ok(text) => sources.push(Source { name, text }),
                 Err(cause) => {
                     let help = "--alerts takes a Prometheus rule file or a PrometheusRule";

@@ -198,9 +198,12 @@ struct ApplicationArgs {
     in_order: bool,
     /// Input values, one per line, with {id} in them
     ///
-    /// A binary file is one value. Can be repeated
+    /// Can be repeated
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     samples: Vec<PathBuf>,
+    /// A file whose bytes are one input value. Can be repeated
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    binary_sample: Vec<PathBuf>,
     /// Encode them with an .avsc or .proto file
     ///
     /// Use FILE.proto#Message to select a message, or FILE.json for a JSON Schema
@@ -296,17 +299,16 @@ fn binary_template(mut bytes: &[u8]) -> String {
 
 fn read_samples(path: &Path) -> Result<Vec<Sample>, CommandError> {
     let name = path.display().to_string();
-    let help =
-        "expected a text file with one value per line, such as {\"order\": {id}, \"total\": 5}";
+    let help = "expected a text file with one value per line, such as {\"order\": {id}, \"total\": 5}. \
+         For a binary value, use --binary-sample";
     let error = |why: String| {
         CommandError::unusable_file(&name, format!("cannot use `{name}`: {why}"), Some(help))
     };
 
-    let bytes = std::fs::read(path).map_err(|why| error(why.to_string()))?;
-    let text = match str::from_utf8(&bytes) {
-        Ok(text) if !text.contains(is_binary) => text,
-        _ => return Ok(vec![binary_template(&bytes).into()]),
-    };
+    let text = cluster::text::Reader::EXACT.read(path).map_err(|why| error(why.to_string()))?;
+    if let Some(index) = text.lines().position(|line| line.contains(is_binary)) {
+        return Err(error(format!("line {} has a control character", index + 1)));
+    }
 
     // A formatted JSON document is one value. Its placeholders may stand for numbers.
     let filled_in =
@@ -351,13 +353,18 @@ pub fn test(args: &TestArgs) -> Exit {
 }
 
 fn load(args: &TestArgs) -> Result<(Scenario, TargetCluster), CommandError> {
-    let samples = args
-        .application
-        .samples
-        .iter()
-        .map(|path| read_samples(path))
-        .collect::<Result<Vec<_>, _>>()?
-        .concat();
+    let mut samples = Vec::new();
+    for path in &args.application.samples {
+        samples.extend(read_samples(path)?);
+    }
+    for path in &args.application.binary_sample {
+        let bytes = std::fs::read(path).map_err(|cause| CommandError::Read {
+            file: path.display().to_string(),
+            cause: cause.into(),
+            help: None,
+        })?;
+        samples.push(binary_template(&bytes).into());
+    }
     let apply = &|application: &mut Application| {
         args.application.apply(&args.command, &samples, application);
         let variables = args.import.options().variables.into_iter();
@@ -450,7 +457,8 @@ struct TestFiles {
 
 impl TestFiles {
     fn open(args: &TestArgs, mut inputs: Vec<PathBuf>) -> Result<Self, OutputError> {
-        inputs.extend(args.files.iter().chain(&args.application.samples).cloned());
+        let ApplicationArgs { samples, binary_sample, .. } = &args.application;
+        inputs.extend(args.files.iter().chain(samples).chain(binary_sample).cloned());
         let mut outputs = Outputs::new(args.output_files, inputs).with_json(args.json);
         Ok(Self {
             reports: args.reports.open(&mut outputs)?,

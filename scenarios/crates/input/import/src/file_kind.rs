@@ -80,7 +80,7 @@ fn may_be_compose(source: &Source) -> bool {
         return true;
     }
     // Top-level keys can also be quoted or indented.
-    let documents = yaml::parse(source.text.trim_start_matches('\u{feff}'), 0).unwrap_or_default();
+    let documents = yaml::parse(&source.text, 0).unwrap_or_default();
     documents.iter().any(|root| COMPOSE_KEYS.iter().any(|key| root.get(key).is_some()))
 }
 
@@ -155,7 +155,7 @@ fn starts_with_any(text: &str, prefixes: &[&str]) -> bool {
     prefixes.iter().any(|prefix| text.starts_with(prefix))
 }
 
-fn by_name(name: &str) -> Option<FileKind> {
+pub(super) fn by_name(name: &str) -> Option<FileKind> {
     let name = Path::new(name).file_name()?.to_string_lossy().to_lowercase();
     let (stem, extension) = name.rsplit_once('.').unwrap_or((&name, ""));
     match extension {

@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use cluster::diagnostic::Diagnostic;
 use cluster::secrets::{mask_text, mask_value};
+use cluster::text::ReadError;
 use cluster::{Fact, InvalidValue, Topic, Unknown};
 use machine::{SortedMap, SortedSet};
 use report::finding_code::FindingCode;
@@ -47,14 +48,14 @@ impl FindingPlace for Range<usize> {
 /// Looks up a value by name. Returns `None` if it does not exist.
 pub(super) type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// Lists the names in a directory. Returns `None` if the path is not a directory.
-pub(super) type Listing<'a> = &'a dyn Fn(&str) -> Option<Vec<String>>;
+/// Lists the names in a directory. A path that is not a directory is absent.
+pub(super) type Listing<'a> = &'a dyn Fn(&str) -> Result<Vec<String>, ReadError>;
 
 /// Access to inputs other than the given files: referenced files and environment variables.
 #[derive(Clone, Copy)]
 pub(super) struct Environment<'a> {
     /// Reads a file by path.
-    pub file: Lookup<'a>,
+    pub file: &'a dyn Fn(&str) -> Result<String, ReadError>,
     pub directory: Listing<'a>,
     /// Reads an environment variable.
     pub variable: Lookup<'a>,
@@ -66,6 +67,8 @@ pub(super) struct Importer<'a> {
     pub expansion: Expansion,
     /// The paths that the import has tried to read.
     requested: RefCell<SortedSet<String>>,
+    /// The cause for each referenced file that could not be read. Any of them aborts the import.
+    pub unreadable: RefCell<SortedMap<String, String>>,
     /// The variables from `.env`. Environment variables take precedence.
     pub env_file: SortedMap<String, String>,
     /// The main compose file. Relative paths are resolved against its directory.
@@ -111,6 +114,7 @@ impl<'a> Importer<'a> {
             surroundings,
             expansion: Expansion::default(),
             requested: RefCell::default(),
+            unreadable: RefCell::default(),
             env_file: SortedMap::new(),
             main_file: String::new(),
             name_prefix: String::new(),
@@ -138,13 +142,21 @@ impl<'a> Importer<'a> {
         base
     }
 
-    /// Reads a file. The path is relative to the user's working directory.
+    /// Reads a file. The path is relative to the user's working directory. Callers may take `None`
+    /// for an absent file, because an unreadable one aborts the import.
     pub fn read(&self, path: &str) -> Option<String> {
+        self.unless_absent(path, self.try_read(path))
+    }
+
+    /// Like [`Self::read`], for a file on which nothing depends if it is unreadable.
+    pub fn try_read(&self, path: &str) -> Result<String, ReadError> {
         self.requested.borrow_mut().insert(normalize_path(path));
+        // Exceeding the limit aborts the import too.
         if self.expansion.is_exceeded() {
-            return None;
+            return Err(ReadError::Absent);
         }
-        (self.surroundings.file)(path).filter(|text| self.expansion.admit(text.len()))
+        let text = (self.surroundings.file)(path)?;
+        if self.expansion.admit(text.len()) { Ok(text) } else { Err(ReadError::Absent) }
     }
 
     /// The names in a directory in lexical order, or `None` if the path is not a directory.
@@ -153,8 +165,16 @@ impl<'a> Importer<'a> {
         if self.expansion.is_exceeded() {
             return None;
         }
+        let names = self.unless_absent(path, (self.surroundings.directory)(path));
         // Symbolic links can make a directory contain itself.
-        (self.surroundings.directory)(path).filter(|_| self.expansion.admit(path.len()))
+        names.filter(|_| self.expansion.admit(path.len()))
+    }
+
+    fn unless_absent<T>(&self, path: &str, result: Result<T, ReadError>) -> Option<T> {
+        if let Err(ReadError::Unreadable(cause)) = &result {
+            self.unreadable.borrow_mut().insert(path.to_owned(), cause.clone());
+        }
+        result.ok()
     }
 
     /// Resolves `${NAME}` from the environment, falling back to `.env`.

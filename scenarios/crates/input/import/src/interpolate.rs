@@ -1,28 +1,19 @@
 //! Variable interpolation in compose files (`$NAME`, `${NAME}`, `:-`, `-`, `:?`, `?`, `:+`, `+`,
-//! and `$$` for a dollar sign), and parsing of env files.
+//! and `$$` for a dollar sign).
 //!
 //! As in Compose, environment variables take precedence over the `.env` file next to the compose
 //! file.
 use std::ops::Range;
 
-use machine::SortedMap;
 use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
 use super::expansion::Expansion;
-use super::importer::{Importer, Located, Lookup, join_path};
+use super::importer::{Importer, Located, Lookup};
 use super::yaml::YamlNode;
 
 /// The maximum nesting depth of default values, as in `${A:-${B:-x}}`.
 const DEPTH_MAX: usize = 8;
-
-/// Makes this compose file the current project and loads the `.env` file next to it.
-pub(super) fn open_project(importer: &mut Importer<'_>, compose_file: &str) {
-    compose_file.clone_into(&mut importer.main_file);
-    let text = importer.read(&join_path(compose_file, ".env"));
-    importer.env_file =
-        text.map(|text| parse_env_file(&text, &importer.expansion)).unwrap_or_default();
-}
 
 /// The text of a scalar with its variables resolved; `None` for null and for other types.
 pub(super) fn text_of(importer: &mut Importer<'_>, node: &YamlNode) -> Option<String> {
@@ -155,10 +146,10 @@ impl Interpolation<'_> {
             } else {
                 let name = variable_name(after);
                 if name.is_empty() {
-                    let hint = "use `$$` for a literal dollar sign";
-                    return Err(format!("`$` without a variable name: {hint}"));
+                    self.text.push('$');
+                } else {
+                    self.add_variable(name);
                 }
-                self.add_variable(name);
                 rest = &after[name.len()..];
             }
         }
@@ -224,96 +215,7 @@ fn variable_name(text: &str) -> &str {
     &text[..end.unwrap_or(text.len())]
 }
 
-/// A line of an `.env` file or `env_file`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct EnvLine {
-    /// Empty if the line sets no variable.
-    pub name: String,
-    /// The value before interpolation; `None` if there is only a name.
-    pub value: Option<String>,
-    /// Whether the value is in single quotes, so that variables in it are not resolved.
-    pub is_literal: bool,
-    /// The byte range of the line.
-    pub span: Range<usize>,
-}
-
-/// Parses `NAME=value` lines, with `#` comments, an optional `export ` and quotes.
-pub(super) fn parse_env_lines(text: &str) -> Vec<EnvLine> {
-    let mut start = 0;
-    let mut lines = Vec::new();
-    while start < text.len() {
-        let line = first_entry(&text[start..]);
-        let content = line.trim();
-        let first = start + (line.len() - line.trim_start().len());
-        let span = first..first + content.len();
-        start += line.len();
-        if content.is_empty() || content.starts_with('#') {
-            continue;
-        }
-
-        let content = content.strip_prefix("export ").unwrap_or(content);
-        // Compose also reads `NAME: value` (compose-go, `locateKeyName`).
-        let (name, value) = match content.split_once(['=', ':']) {
-            Some((name, value)) => (name.trim(), Some(value.trim())),
-            None => (content, None),
-        };
-        if name.is_empty() || name.contains(char::is_whitespace) {
-            lines.push(EnvLine { name: String::new(), value: None, is_literal: false, span });
-            continue;
-        }
-        let is_literal = value.is_some_and(|value| unquote(value, '\'').is_some());
-        let value = value.map(|value| bare_value(value).to_owned());
-        lines.push(EnvLine { name: name.to_owned(), value, is_literal, span });
-    }
-    lines
-}
-
 /// The text between the quotes, if `value` starts and ends with `quote`.
 pub(super) fn unquote(value: &str, quote: char) -> Option<&str> {
     value.strip_prefix(quote)?.strip_suffix(quote)
-}
-
-/// A value without its quotes or, if it has none, without its comment.
-fn bare_value(value: &str) -> &str {
-    if let Some(inner) = unquote(value, '"').or(unquote(value, '\'')) {
-        inner
-    } else if value.starts_with('#') {
-        ""
-    } else {
-        value.split(" #").next().unwrap_or_default().trim_end()
-    }
-}
-
-/// The first line with its line break, and the further lines of a quoted value that starts in it.
-fn first_entry(text: &str) -> &str {
-    let line = text.split_inclusive('\n').next().unwrap_or_default();
-    let Some((name, value)) = line.split_once(['=', ':']) else { return line };
-    let value = value.trim_start();
-    if name.trim_start().starts_with('#') || !value.starts_with(['"', '\'']) {
-        return line;
-    }
-    let opening = line.len() - value.len();
-    let bytes = text.as_bytes();
-    let mut later = opening + 1..bytes.len();
-    let Some(closing) = later.find(|at| bytes[*at] == bytes[opening] && bytes[at - 1] != b'\\')
-    else {
-        return line;
-    };
-    text[closing..].find('\n').map_or(text, |end| &text[..=closing + end])
-}
-
-/// The variables set in an `.env` file.
-fn parse_env_file(text: &str, expansion: &Expansion) -> SortedMap<String, String> {
-    let mut variables = SortedMap::new();
-    for line in parse_env_lines(text) {
-        let Some(mut value) = line.value else { continue };
-        if !line.is_literal
-            && let Ok((resolved, _)) =
-                interpolate(&value, &|name| variables.get(name).cloned(), expansion)
-        {
-            value = resolved;
-        }
-        variables.insert(line.name, value);
-    }
-    variables
 }

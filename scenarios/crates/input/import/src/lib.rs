@@ -26,7 +26,9 @@ mod compose_import;
 mod conflicts;
 mod connect_string;
 mod declared;
+mod directory;
 mod ensembles;
+mod env_file;
 mod essentials;
 mod expansion;
 mod file_kind;
@@ -54,11 +56,11 @@ mod weaknesses;
 pub mod yaml;
 mod yaml_syntax;
 
-use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use cluster::diagnostic::Diagnostic;
 use cluster::secrets::mask_environment_value;
+use cluster::text::{self, ReadError, Reader, Undecodable};
 use cluster::{Cluster, Fact, HostName, PlatformKind, Unknown, did_you_mean, shell};
 use machine::SortedSet;
 use report::diagnostic_code::ScenarioCode;
@@ -81,6 +83,10 @@ pub use importer::join_names;
 pub use kubernetes::is_reserved_by_strimzi;
 pub use tool_output::VOTER_SILENCE_MS;
 
+/// A cluster's files also configure other programs, so an undecodable byte is an error only in a
+/// value that the simulation uses.
+const READER: Reader = Reader { bytes_max: yaml::BYTES_MAX, undecodable: Undecodable::Anywhere };
+
 /// A file in memory.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize, serde::Serialize)]
 pub struct Source {
@@ -91,7 +97,8 @@ pub struct Source {
 }
 
 /// Imports the cluster described by these files: a compose file or one file per server, and
-/// optionally the output of `kafka-topics --describe`. The file name `-` means standard input.
+/// optionally the output of `kafka-topics --describe`. The file name `-` means standard input, and
+/// a directory stands for the cluster files in it.
 ///
 /// Also reads any files they reference (`.env`, a mounted `zoo.cfg`, a `myid` next to a `zoo.cfg`)
 /// within their project, and any environment variables they use. Secrets in those are masked.
@@ -123,61 +130,58 @@ pub fn import_files_with(
             errors.push(outside_error(scenario, &outside));
             continue;
         }
+        if file.is_dir() {
+            match directory::read_directory(file, &project) {
+                Ok(found) => sources.extend(found),
+                Err(error) => errors.push(*error),
+            }
+            continue;
+        }
         let name = file.display().to_string();
-        match read_limited(file) {
+        let text = if name == "-" { READER.read_from(std::io::stdin()) } else { READER.read(file) };
+        match text {
             Ok(text) => sources.push(Source { name, text }),
-            Err(_) if file.is_dir() => {
-                let error = file_error(
-                    FindingCode::UnusableFile,
-                    &name,
-                    format!("`{name}` is a directory"),
-                );
-                let help = "pass the configuration files in it, such as `docker-compose.yml`, or \
-                     each node's `server.properties` or `zoo.cfg`";
-                errors.push(Diagnostic { help: Some(help.to_owned()), ..error });
-            }
-            Err(error) => {
-                errors.push(file_error(
-                    FindingCode::UnusableFile,
-                    &name,
-                    format!("cannot read `{name}`: {error}"),
-                ));
-            }
+            Err(error) => errors.push(read_error(&name, error)),
         }
     }
     if !errors.is_empty() {
         return Err(errors);
     }
 
-    let source_files = std::cell::RefCell::new(files.to_vec());
+    let files = &Vec::from_iter(sources.iter().map(|source| PathBuf::from(&source.name)));
+    let source_files = std::cell::RefCell::new(files.clone());
     let first_outside = std::cell::OnceCell::new();
     let find = |path: &str| {
         let path = Path::new(path);
-        // Referenced files must be regular files, because reading a pipe could block forever.
-        if !path.is_file() {
-            return None;
+        let metadata = path.metadata()?;
+        // Compose skips a directory called `.env`, which is usually a Python environment.
+        if metadata.is_dir() || path.canonicalize()? == Path::new("/dev/null") {
+            return Err(ReadError::Absent);
+        }
+        // Reading a pipe could block forever.
+        if !metadata.is_file() {
+            return Err(ReadError::Unreadable("it is not a regular file".to_owned()));
         }
         if let Some(outside) = project.location_outside(path) {
             first_outside.get_or_init(|| outside);
-            return None;
+            return Err(ReadError::Absent);
         }
         source_files.borrow_mut().push(path.to_owned());
-        read_limited(path).ok()
+        READER.read(path)
     };
 
     let list = |path: &str| {
         let path = Path::new(path);
-        let entries = std::fs::read_dir(path).ok()?;
+        let entries = std::fs::read_dir(path)?;
         // The home directory is outside the project, but may contain a file that the user passed.
         if let Some(outside) = project.location_outside(path)
             && files.iter().all(|file| file.with_file_name(".") != path)
         {
             first_outside.get_or_init(|| outside);
-            return None;
+            return Err(ReadError::Absent);
         }
-        let names =
-            entries.map(|entry| Some(entry.ok()?.file_name().to_string_lossy().into_owned()));
-        names.collect::<Option<Vec<String>>>()
+        let names = entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
+        names.collect::<Result<Vec<String>, ReadError>>()
     };
 
     // Masking a secret here keeps it out of every output, wherever a file uses it.
@@ -258,6 +262,7 @@ pub fn import_sources_with(
             .iter()
             .find(|source| normalize_path(&source.name) == path)
             .map(|source| source.text.clone())
+            .ok_or(ReadError::Absent)
     };
     let list = |path: &str| {
         let directory = normalize_path(path);
@@ -267,7 +272,7 @@ pub fn import_sources_with(
             let name = file.strip_prefix(&directory).ok().and_then(|rest| rest.iter().next());
             names.extend(name.map(|name| name.to_string_lossy().into_owned()));
         }
-        if names.is_empty() { None } else { Some(names) }
+        if names.is_empty() { Err(ReadError::Absent) } else { Ok(names) }
     };
     let variable = |name: &str| match name {
         "HOME" | "PWD" => Some(".".to_owned()),
@@ -280,17 +285,8 @@ pub fn import_sources_with(
     )
 }
 
-fn read_limited(file: &Path) -> Result<String, String> {
-    let mut text = String::new();
-    // One extra byte shows whether the file exceeds the limit.
-    let length = yaml::BYTES_MAX as u64 + 1;
-    let read = match file.to_str() {
-        Some("-") => std::io::stdin().take(length).read_to_string(&mut text),
-        _ => std::fs::File::open(file)
-            .and_then(|opened| opened.take(length).read_to_string(&mut text)),
-    };
-    read.map_err(|error| error.to_string())?;
-    if text.len() > yaml::BYTES_MAX { Err(too_long()) } else { Ok(text) }
+fn read_error(name: &str, cause: impl std::fmt::Display) -> Diagnostic {
+    file_error(FindingCode::UnusableFile, name, format!("cannot read `{name}`: {cause}"))
 }
 
 fn too_long() -> String {
@@ -339,7 +335,7 @@ fn import_chosen_cluster(
         let mut names = (surroundings.directory)(path)?;
         names.sort();
         names.dedup();
-        Some(names)
+        Ok(names)
     };
     let surroundings = Environment { directory: &sorted, variable: &variable, ..surroundings };
     let cluster = import_nodes(sources, surroundings, options, None)?;
@@ -531,6 +527,14 @@ fn import_nodes(
         let error = file_error(FindingCode::UnusableFile, &first.name, message);
         return Err(vec![Diagnostic { help: Some(help.to_owned()), ..error }]);
     }
+    // The other errors may be consequences of these.
+    let unreadable = importer.unreadable.take();
+    if !unreadable.is_empty() {
+        return Err(unreadable.iter().map(|(name, cause)| read_error(name, cause)).collect());
+    }
+    if let Some(location) = undecodable_setting(&cluster) {
+        return Err(vec![read_error(&location.path, text::undecodable_at(location.line))]);
+    }
     if !importer.errors.is_empty() {
         importer.errors.sort_by_key(|error| (error.span.start, error.code));
         return Err(importer.errors);
@@ -556,6 +560,17 @@ fn import_nodes(
         .filter(|setting| setting.node.is_empty() || importer.is_selected(&setting.node))
         .collect();
     Ok(cluster)
+}
+
+/// Finds a setting that the simulation uses, and whose value has an undecodable byte.
+fn undecodable_setting(cluster: &Cluster) -> Option<&Location> {
+    let of_kafka = cluster.kafka_nodes().flat_map(|node| &node.properties);
+    let of_zookeeper = cluster.zookeepers.iter().flat_map(|server| &server.properties);
+    of_kafka
+        .chain(of_zookeeper)
+        .filter(|line| line.value.contains(char::REPLACEMENT_CHARACTER))
+        .filter(|line| cluster::setting_origins::modelled_keys(cluster).contains(&*line.key))
+        .find_map(|line| line.origin.location())
 }
 
 /// Adds the unknowns that are no fault of the files, and therefore have no finding.

@@ -15,10 +15,11 @@ use super::compose_import::{
     NAME_HELP, add_servers_elsewhere, has_alias, host_elsewhere, host_of_service, own_address,
     published_ports,
 };
+use super::env_file::open_project;
 use super::images::{ContainerServers, start_container};
 use super::imported::ImportedZooKeeper;
 use super::importer::{Importer, sanitize_name};
-use super::interpolate::{interpolate, open_project};
+use super::interpolate::interpolate;
 use super::name_resolution::{is_loopback, is_wildcard};
 use super::{Source, brokers, yaml};
 

@@ -14,7 +14,9 @@ impl Project {
     pub fn new(named_files: &[PathBuf], allowed: &[PathBuf]) -> Self {
         // A pipe (`<(docker compose config)`) has no directory.
         let files = named_files.iter().filter(|file| file.is_file() || !file.exists());
+        let named_directories = named_files.iter().filter(|file| file.is_dir());
         let parents = files.filter_map(|file| file.parent()).chain([Path::new(".")]);
+        let parents = parents.chain(named_directories.map(PathBuf::as_path));
         let mut directories = Vec::new();
         for directory in parents.flat_map(Path::canonicalize) {
             if let Some(work_tree) = directory.ancestors().find(|path| path.join(".git").exists()) {

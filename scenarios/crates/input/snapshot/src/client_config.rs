@@ -41,7 +41,7 @@ impl ClientConfig {
     /// Fails if the file or one of its stores cannot be read, or if it specifies an unsupported
     /// authentication mechanism.
     pub fn read(path: &Path) -> Result<Self, Error> {
-        let text = std::fs::read_to_string(path).map_err(|error| {
+        let text = cluster::text::read(path).map_err(|error| {
             Error::without_help(format!("cannot read `{}`: {error}", path.display()))
         })?;
         Self::parse(&text)

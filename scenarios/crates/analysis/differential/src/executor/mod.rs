@@ -128,7 +128,7 @@ pub fn execute(
 }
 
 fn load_per_core() -> Option<u32> {
-    let text = std::fs::read_to_string("/proc/loadavg").ok()?;
+    let text = cluster::text::read("/proc/loadavg").ok()?;
     let load: usize = text.split('.').next()?.parse().ok()?;
     u32::try_from(load / std::thread::available_parallelism().ok()?).ok()
 }

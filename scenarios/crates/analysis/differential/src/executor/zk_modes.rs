@@ -1,7 +1,7 @@
 //! Queries real ZooKeeper servers for their mode with the `srvr` command, because their files do
 //! not identify the leader.
 
-use std::io::{Read, Write};
+use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
@@ -55,8 +55,7 @@ fn field<'a>(response: &'a str, name: &str) -> Option<&'a str> {
 fn query_mode(address: SocketAddr) -> Option<ZkServerMode> {
     let mut stream = TcpStream::connect(address).ok()?;
     stream.write_all(b"srvr").ok()?;
-    let mut response = String::new();
-    stream.read_to_string(&mut response).ok()?;
+    let response = cluster::text::Reader::EXACT.read_from(stream).ok()?;
 
     Some(match field(&response, "Mode: ") {
         Some("standalone") => ZkServerMode::Standalone,

@@ -1,4 +1,6 @@
 //! Tests the `rehearsal check` report for every directory in `scenarios/clusters`.
+
+#![expect(clippy::disallowed_methods, reason = "tests read files that they or the product wrote")]
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 

@@ -96,7 +96,8 @@ impl Classpath {
             })?;
         }
 
-        let hidden = fs::read_to_string(directory.join(HIDDEN_CLASSES))?;
+        let hidden =
+            cluster::text::read(directory.join(HIDDEN_CLASSES)).map_err(std::io::Error::from)?;
         let mut targets = Vec::new();
         for (index, (element, class)) in elements.iter().zip(hidden.lines()).enumerate() {
             if !class.is_empty() {

@@ -168,9 +168,8 @@ fn one_of(message: String, choices: impl IntoIterator<Item = impl Display>) -> S
 }
 
 fn read(path: &Path) -> Result<String> {
-    let text = std::fs::read_to_string(path)
-        .map_err(|cause| error(format!("cannot read: {cause}"), "check the path").in_file(path))?;
-    Ok(text.trim_start_matches('\u{feff}').into())
+    cluster::text::read(path)
+        .map_err(|cause| error(format!("cannot read: {cause}"), "check the path").in_file(path))
 }
 
 /// serde_json rejects more than 128 levels of nesting, which bounds recursion over the result.

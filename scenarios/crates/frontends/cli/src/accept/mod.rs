@@ -66,7 +66,7 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, CommandError> {
     args.jobs.apply();
     let seeds = args.seed.range().unwrap_or(SEEDS_DEFAULT);
     let file = args.file.as_str();
-    let source = std::fs::read_to_string(file).map_err(|cause| CommandError::Read {
+    let source = cluster::text::Reader::EXACT.read(file).map_err(|cause| CommandError::Read {
         file: file.to_owned(),
         cause,
         help: None,
@@ -74,7 +74,8 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, CommandError> {
 
     let mut target = args.target.clone();
     target.engine = args.engine.clone();
-    let mut loaded = target.load_scenario(file, target.import_cluster()?.as_ref())?;
+    let imported = target.import_cluster()?;
+    let mut loaded = target.load_scenario(file, imported.as_ref())?;
     if loaded.scenario.cluster_section.is_moved_to(&loaded.cluster) {
         let message = "cannot accept outages observed on a different Kafka version or mode than \
              the scenario's";
@@ -114,7 +115,7 @@ fn accept_file(args: &AcceptArgs) -> Result<Exit, CommandError> {
     }
 
     // The file is written only if the edited scenario passes with the same seeds.
-    let mut scenario = scenario::parse(&text, file)?;
+    let mut scenario = scenario::parse_for(&text, file, imported.as_ref())?;
     args.target.hosts.apply(&mut scenario)?;
     let changed = LoadedScenario { scenario, ..loaded };
     if let Some(exit) = report_unless_passed(&run_seeds(&changed, &seeds)) {

@@ -96,7 +96,7 @@ impl Kind {
 
     /// Why `path` cannot be updated, if a later release wrote it.
     pub(super) fn newer_format(self, path: &Path) -> Option<FormatError> {
-        let read = || std::fs::read_to_string(path).ok();
+        let read = || cluster::text::read(path).ok();
         let error = match self {
             Self::Baseline => baseline::parse(&read()?).err(),
             Self::Recording => RealRecording::parse_all(&read()?).err(),

@@ -537,7 +537,7 @@ fn with_baseline(args: &SweepArgs) -> Result<Batch, CommandError> {
     let mut batch = Batch::default();
     let Some(path) = &args.baseline else { return Ok(batch) };
     let name = path.display().to_string();
-    let text = std::fs::read_to_string(path).map_err(|cause| CommandError::Read {
+    let text = cluster::text::read(path).map_err(|cause| CommandError::Read {
         file: name,
         cause,
         help: Some("an empty file will do"),

@@ -155,7 +155,7 @@ fn send(method: &str, url: &str, path: &str) -> io::Result<(u16, Value)> {
     let mut stream = TcpStream::connect(host)?;
     let request = format!("{method} /{token}/{path} HTTP/1.0\r\nHost: {host}\r\n\r\n");
     stream.write_all(request.as_bytes())?;
-    let response = io::read_to_string(stream)?;
+    let response = cluster::text::Reader::EXACT.read_from(stream)?;
     let (head, body) = response.split_once("\r\n\r\n").ok_or(io::ErrorKind::InvalidData)?;
     let status = head.split(' ').nth(1).and_then(|status| status.parse().ok());
     Ok((status.ok_or(io::ErrorKind::InvalidData)?, serde_json::from_str(body)?))

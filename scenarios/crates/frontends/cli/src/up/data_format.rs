@@ -1,6 +1,5 @@
 //! The format version of a data directory.
 
-use std::io::ErrorKind;
 use std::path::Path;
 
 use local_cluster::error::UpError;
@@ -14,8 +13,8 @@ const FILE: &str = "rehearsal-format";
 
 /// Fails unless this release can read the directory.
 pub fn check(directory: &Path) -> Result<(), UpError> {
-    let version = match std::fs::read_to_string(directory.join(FILE)) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(1),
+    let version = match cluster::text::read(directory.join(FILE)) {
+        Err(cluster::text::ReadError::Absent) => Ok(1),
         Err(error) => Err(FormatError::Invalid(format!("cannot read `{FILE}`: {error}"))),
         Ok(text) => text.trim().parse().map_err(|_| {
             FormatError::Invalid(format!("`{FILE}` does not contain a format version"))

@@ -368,9 +368,8 @@ fn check_earlier_cluster(directory: &Path, settings: &ClusterSettings) -> Result
     let missing = ids.filter(|id| !settings.brokers.contains_key(id)).min();
 
     let record = directory.join(VARIANT_FILE);
-    let first = std::fs::read_to_string(&record)
-        .ok()
-        .and_then(|text| text.trim().parse::<KafkaVariant>().ok());
+    let first =
+        cluster::text::read(&record).ok().and_then(|text| text.trim().parse::<KafkaVariant>().ok());
 
     let advice = if let Some(count) = earlier_controllers
         && (!is_kraft || count != settings.servers)

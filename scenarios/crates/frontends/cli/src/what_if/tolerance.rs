@@ -220,7 +220,7 @@ pub fn tolerance(
 
 fn read_baseline(path: &Path) -> Result<Vec<Weakness>, CommandError> {
     let help = Some("create the file with --update-baseline");
-    let text = std::fs::read_to_string(path).map_err(FormatError::invalid);
+    let text = cluster::text::read(path).map_err(FormatError::invalid);
     text.and_then(|text| what_if::matrix::baseline::parse(&text))
         .map_err(|error| CommandError::unreadable_format(path, &error, help))
 }

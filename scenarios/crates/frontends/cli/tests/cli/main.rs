@@ -1,5 +1,7 @@
 //! End-to-end tests of the command: its output on stdout and stderr, and its exit codes.
 
+#![expect(clippy::disallowed_methods, reason = "tests read files that they or the product wrote")]
+
 mod agreement;
 mod agreement_of_analyses;
 mod applications;
@@ -24,6 +26,7 @@ mod secrets;
 mod unknowns;
 mod untrusted_files;
 mod up;
+mod user_files;
 mod what_if;
 
 use std::io::{BufRead, BufReader};

@@ -59,7 +59,7 @@ const INPUTS: [(&str, &str); 7] = [
 ];
 
 /// Path arguments that commands only read. Every other path argument needs a row in [`ROWS`].
-const INPUT_ARGUMENTS: [&str; 13] = [
+const INPUT_ARGUMENTS: [&str; 14] = [
     "--allow-read",
     "--schema",
     "--alerts",
@@ -70,6 +70,7 @@ const INPUT_ARGUMENTS: [&str; 13] = [
     "--jars",
     "--metric-names",
     "--recorded",
+    "--binary-sample",
     "--samples",
     "--topics-from",
     "FILE",

@@ -1,5 +1,7 @@
 //! Uses the library as tests in other crates do.
 
+#![expect(clippy::disallowed_methods, reason = "tests read files that they or the product wrote")]
+
 mod builder;
 #[cfg(feature = "guests")]
 mod documented;

@@ -1,14 +1,16 @@
 //! Reads a service's environment variables from `env_file`, and then from `environment` (a mapping
 //! or a list). A variable without a value is inherited from the shell.
 
+use std::cell::Cell;
 use std::ops::Range;
 
 use machine::SortedMap;
 use report::finding_code::FindingCode;
 use report::inspect::Severity::{Information, Warning};
 
+use crate::env_file::{self, EnvEntry};
 use crate::importer::{Importer, Located};
-use crate::interpolate::{interpolate, is_resolved, parse_env_lines, text_of, unquote};
+use crate::interpolate::{is_resolved, text_of, unquote};
 use crate::startup::Variable;
 use crate::yaml::{YamlNode, YamlValue};
 
@@ -141,7 +143,10 @@ fn read_env_files(
         let Some(name) = text_of(importer, path) else { continue };
         let full_name = importer.resolve_path(&name);
         if let Some(text) = importer.read(&full_name) {
-            read_env_file(importer, service, &full_name, &text, variables);
+            if let Some(format) = file.get("format") {
+                super::outside_subset(importer, &format.span, "`format` of an `env_file`");
+            }
+            read_env_file(importer, (service, node), &full_name, &text, variables);
             continue;
         }
         if file.get_text("required") == Some("false") {
@@ -168,39 +173,41 @@ fn read_env_files(
 
 fn read_env_file(
     importer: &mut Importer<'_>,
-    service: &str,
+    (service, node): (&str, &YamlNode),
     name: &str,
     text: &str,
     variables: &mut SortedMap<String, Variable>,
 ) {
     let base = importer.add_file(name, text);
-    let mut defined: SortedMap<String, String> = SortedMap::new();
-    for line in parse_env_lines(text) {
-        let span = line.span.start + base..line.span.end + base;
-        let Some(value) = line.value else {
-            if line.name.is_empty() {
-                importer.ignore(service, &text[line.span], "", &span, "not a variable");
-            } else {
-                variables.insert(line.name.clone(), from_shell(importer, line.name, span));
+    for entry in env_file::parse(importer, name, text) {
+        let span = entry.span.start + base..entry.span.end + base;
+        // Releases of Compose disagree about which of several definitions a reference finds.
+        let is_ambiguous = Cell::new(false);
+        let lookup = |name: &str| {
+            let of_project = importer.variable(name);
+            let earlier = variables.get(name);
+            let differs = earlier.is_some_and(|earlier| {
+                !earlier.is_known || of_project.as_ref().is_some_and(|text| *text != earlier.value)
+            });
+            if differs || of_project.is_none() && is_in_environment(node, name) {
+                is_ambiguous.set(true);
             }
-            continue;
+            of_project.or_else(|| Some(earlier?.value.clone()))
         };
-        let (value, unset) = if line.is_literal {
-            (value, Vec::new())
-        } else {
-            // A dollar sign that does not start a variable is kept.
-            let lookup =
-                |name: &str| defined.get(name).cloned().or_else(|| importer.variable(name));
-            interpolate(&value, &lookup, &importer.expansion).unwrap_or((value, Vec::new()))
-        };
-        let is_known = unset.is_empty();
-        if is_known {
-            defined.insert(line.name.clone(), value.clone());
-        }
-        let variable = Variable { name: line.name.clone(), value, is_known, span };
-        if let Some(old) = variables.insert(line.name, variable) {
+        let resolved = entry.resolve(&lookup, &importer.expansion);
+        let EnvEntry { name, .. } = entry;
+        let (value, is_known) = resolved.unwrap_or_default();
+        let is_known = is_known && !is_ambiguous.get();
+        let variable = Variable { name: name.clone(), value, is_known, span };
+        if let Some(old) = variables.insert(name, variable) {
             let reason = "overridden by a later `env_file` line";
             importer.ignore(service, &old.name, &old.value, &old.span, reason);
         }
     }
+}
+
+fn is_in_environment(service: &YamlNode, name: &str) -> bool {
+    let mut listed = service.items_of("environment").iter().filter_map(|item| item.text());
+    listed.any(|item| item.split('=').next() == Some(name))
+        || service.entries_of("environment").iter().any(|(key, _)| &*key.text == name)
 }

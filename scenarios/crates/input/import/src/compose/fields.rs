@@ -8,8 +8,7 @@ use super::Service;
 use crate::importer::Importer;
 use crate::yaml::YamlNode;
 
-/// The known service fields, each with the word `read` if the importer reads it, or else the reason
-/// why it has no effect.
+/// The known service fields, each with its entry in `fields.txt`.
 fn known_fields() -> impl Iterator<Item = (&'static str, &'static str)> {
     let lines = include_str!("fields.txt").lines().filter(|line| !line.starts_with('#'));
     lines.filter_map(|line| line.split_once(' ')).map(|(name, reason)| (name, reason.trim()))
@@ -29,6 +28,9 @@ pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Servic
         };
         match reason {
             Some("read") => {}
+            Some("unknown") if service.is_deployed() => {
+                super::outside_subset(importer, &key.span, &format!("`{name}`"));
+            }
             Some(reason) if service.is_deployed() => {
                 importer.ignore(&service.name, name, single_word(value), &key.span, reason);
             }

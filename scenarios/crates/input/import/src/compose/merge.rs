@@ -4,12 +4,15 @@ use std::ops::Range;
 use std::path::Path;
 use std::rc::Rc;
 
+use cluster::Fact;
 use machine::{SortedMap, SortedSet};
 use report::finding_code::FindingCode;
 use report::inspect::Severity::Information;
+use report::origin::Location;
 
+use super::outside_subset;
 use crate::Source;
-use crate::importer::{Importer, join_names, normalize_path};
+use crate::importer::{Importer, file_name, join_names, join_path, normalize_path};
 use crate::interpolate::text_of;
 use crate::yaml::{YamlEntry, YamlKey, YamlNode, YamlValue};
 use crate::yaml_syntax::parse_file;
@@ -20,6 +23,16 @@ const MERGED_NODES_MAX: usize = 50_000;
 const COMPARISONS_PER_NODE: usize = 100;
 /// The maximum depth of `include` and `extends`.
 const DEPTH_MAX: usize = 16;
+
+/// The files that Compose looks for, in its order (compose-go, `cli/options.go`).
+pub(crate) const DEFAULT_NAMES: [&str; 4] =
+    ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+const OVERRIDE_NAMES: [&str; 4] = [
+    "compose.override.yml",
+    "compose.override.yaml",
+    "docker-compose.override.yml",
+    "docker-compose.override.yaml",
+];
 
 /// For these keys a later value replaces the earlier one, even if both are lists.
 const REPLACED_KEYS: [&str; 3] = ["command", "entrypoint", "test"];
@@ -42,15 +55,12 @@ pub(crate) fn load_compose_files(
     }
 
     let mut merger = Merger { importer, merged_nodes: 0, files: SortedMap::new() };
-    let mut root = merger.parse(bases[0])?;
-    for base in &bases[1..] {
-        let above = merger.parse(*base)?;
-        root = merger.merge("", &root, &above);
+    let mut parsed = Vec::new();
+    for (index, base) in bases.into_iter().enumerate() {
+        let name = files.get(index).map_or("the override file", |file| &file.name).to_owned();
+        parsed.push(ComposeFile { name, directory: String::new(), documents: merger.parse(base)? });
     }
-
-    let main = ComposeFile { name: files[0].name.clone(), directory: String::new(), root };
-    let root = merger.resolve_includes(&main, DEPTH_MAX)?;
-    let root = merger.resolve_extends(&ComposeFile { root, ..main });
+    let root = merger.resolve_project(&parsed, DEPTH_MAX)?;
 
     if merger.merged_nodes > MERGED_NODES_MAX {
         let message = format!("the files expand to more than {MERGED_NODES_MAX} values");
@@ -68,12 +78,20 @@ pub(crate) fn load_compose_files(
 
 /// F06: adds the override file that Compose loads automatically.
 fn add_default_override(importer: &mut Importer<'_>, main: &str) -> Option<usize> {
-    let (stem, extension) = Path::new(main).file_name()?.to_str()?.rsplit_once('.')?;
-    if !matches!(stem, "docker-compose" | "compose") || !matches!(extension, "yml" | "yaml") {
+    if !DEFAULT_NAMES.contains(&file_name(main)) {
         return None;
     }
-    let name = importer.resolve_path(&format!("{stem}.override.{extension}"));
-    let base = importer.read(&name).map(|text| importer.add_file(&name, &text))?;
+    if let Some(listed) = importer.variable("COMPOSE_FILE") {
+        if normalize_path(&listed) != file_name(main) {
+            let message = format!("`COMPOSE_FILE` makes Compose read `{listed}`");
+            let help = "pass those files, or the output of `docker compose config`";
+            importer.unknown(Fact::Settings, &Location::line(main, 1), message, help);
+        }
+        return None;
+    }
+    let mut names = OVERRIDE_NAMES.iter().map(|name| importer.resolve_path(name));
+    let (text, name) = names.find_map(|name| Some((importer.read(&name)?, name)))?;
+    let base = importer.add_file(&name, &text);
     let message = format!("`{name}` is also imported, because Compose loads it automatically");
     let help = "move or rename the file to exclude it";
     importer.report(Information, FindingCode::OverlookedInput, &(base..base), "", message, help);
@@ -85,7 +103,7 @@ struct ComposeFile {
     name: String,
     /// The base directory for this file's paths, relative to the first file.
     directory: String,
-    root: Rc<YamlNode>,
+    documents: Vec<Rc<YamlNode>>,
 }
 
 struct Merger<'r, 'a> {
@@ -97,7 +115,7 @@ struct Merger<'r, 'a> {
 
 impl Merger<'_, '_> {
     /// F06: parses a file. Compose merges its documents like separate files (compose-go #451).
-    fn parse(&mut self, base: usize) -> Option<Rc<YamlNode>> {
+    fn parse(&mut self, base: usize) -> Option<Vec<Rc<YamlNode>>> {
         let documents = parse_file(self.importer, base)?;
         if let [_, second, ..] = documents.as_slice() {
             let message =
@@ -110,7 +128,29 @@ impl Merger<'_, '_> {
                 message,
             );
         }
-        documents.into_iter().reduce(|below, above| self.merge("", &below, &above))
+        Some(documents)
+    }
+
+    /// Merges a main file with its overrides. Compose applies `extends` and `include` to each
+    /// document first, so an override of a service does not reach the services that extend it.
+    fn resolve_project(&mut self, files: &[ComposeFile], depth: usize) -> Option<Rc<YamlNode>> {
+        let mut merged: Option<Rc<YamlNode>> = None;
+        for file in files {
+            // The paths in all files are relative to the first.
+            let file = ComposeFile { directory: files[0].directory.clone(), ..file.clone() };
+            for document in &file.documents {
+                let root = self.resolve_includes(&file, document, depth)?;
+                let file = ComposeFile { documents: vec![root.clone()], ..file.clone() };
+                let root = map_services(&root, |service| {
+                    self.resolve_service(&file, service, &mut Vec::new())
+                });
+                merged = Some(match merged {
+                    Some(below) => self.merge("", &below, &root),
+                    None => root,
+                });
+            }
+        }
+        merged
     }
 
     /// Merges two values of `key`; `above` takes precedence.
@@ -130,11 +170,21 @@ impl Merger<'_, '_> {
             return below.clone();
         }
 
+        if key == "env_file" {
+            // A file that is listed again keeps its place, and so its precedence.
+            let path =
+                |file: &Rc<YamlNode>| file.get("path").unwrap_or(file).text().map(str::to_owned);
+            let mut seen = SortedSet::new();
+            let files = below.one_or_many().iter().chain(above.one_or_many());
+            let files = Vec::from_iter(files.filter(|file| seen.insert(path(file))).cloned());
+            self.merged_nodes += files.len();
+            return YamlNode::list(files, above.span.clone());
+        }
         if KEYS_MERGED_BY_NAME.contains(&key) {
-            return self.merge_mappings(&list_to_mapping(below), &list_to_mapping(above));
+            return self.merge_mappings(key, &list_to_mapping(below), &list_to_mapping(above));
         }
         match (&below.value, &above.value) {
-            (YamlValue::Map(_), YamlValue::Map(_)) => self.merge_mappings(below, above),
+            (YamlValue::Map(_), YamlValue::Map(_)) => self.merge_mappings(key, below, above),
             (YamlValue::List(old), YamlValue::List(new)) => {
                 self.merged_nodes +=
                     old.len() + new.len() + old.len() * new.len() / COMPARISONS_PER_NODE;
@@ -150,7 +200,7 @@ impl Merger<'_, '_> {
         }
     }
 
-    fn merge_mappings(&mut self, below: &YamlNode, above: &YamlNode) -> Rc<YamlNode> {
+    fn merge_mappings(&mut self, parent: &str, below: &YamlNode, above: &YamlNode) -> Rc<YamlNode> {
         self.merged_nodes += below.entries().len() + above.entries().len();
         let new: SortedMap<&str, &YamlEntry> =
             above.entries().iter().map(|entry| (&*entry.0.text, entry)).collect();
@@ -159,8 +209,11 @@ impl Merger<'_, '_> {
         for (key, value) in below.entries() {
             match new.get(&*key.text) {
                 Some((_, new)) if is_reset(new) => {}
+                // A variable without a value replaces the earlier one by the shell's.
+                Some(entry) if parent == "environment" => entries.push((*entry).clone()),
                 Some((new_key, new)) => {
-                    entries.push((new_key.clone(), self.merge(&key.text, value, new)));
+                    let key = if parent == "services" { "service" } else { &key.text };
+                    entries.push((new_key.clone(), self.merge(key, value, new)));
                 }
                 None => entries.push((key.clone(), value.clone())),
             }
@@ -194,7 +247,7 @@ impl Merger<'_, '_> {
             let base = self.importer.add_file(&name, &text);
             let directory =
                 Path::new(&place).parent().unwrap_or(Path::new("")).display().to_string();
-            self.parse(base).map(|root| ComposeFile { name, directory, root })
+            self.parse(base).map(|documents| ComposeFile { name, directory, documents })
         } else {
             let help = "create the file, or pass the output of `docker compose config` instead";
             let message = format!("cannot read `{name}`");
@@ -208,33 +261,60 @@ impl Merger<'_, '_> {
     }
 
     /// Merges the included files. Compose rejects names that are defined in both files.
-    fn resolve_includes(&mut self, file: &ComposeFile, depth: usize) -> Option<Rc<YamlNode>> {
-        let mut root = file.root.clone();
-        for item in file.root.items_of("include") {
+    fn resolve_includes(
+        &mut self,
+        file: &ComposeFile,
+        document: &Rc<YamlNode>,
+        depth: usize,
+    ) -> Option<Rc<YamlNode>> {
+        let mut root = document.clone();
+        for item in document.items_of("include") {
+            let mut files = Vec::new();
             for path in item.get("path").unwrap_or(item).one_or_many() {
                 let Some(text) = text_of(self.importer, path) else { continue };
-                let other = self.load_file(file, &text, &path.span)?;
-                if depth == 0 || other.name == file.name {
-                    let message = format!("`{}` includes itself", other.name);
-                    self.importer.refuse(
-                        FindingCode::UndeclaredResource,
-                        &path.span,
-                        message,
-                        "here",
-                        "remove it",
-                    );
-                    return None;
-                }
-                let included = self.resolve_includes(&other, depth - 1)?;
-                let included = ComposeFile { root: included, ..other.clone() };
-                let included = self.resolve_extends(&included);
-                let included = map_services(&included, |service| {
-                    rebase_paths(service, &other.directory, &file.directory)
-                });
-                root = self.merge_included(&root, &included, &path.span, &other.name);
+                files.push(self.load_file(file, &text, &path.span)?);
             }
+            let Some(main) = files.first() else { continue };
+            // The caller reports the limit.
+            if self.merged_nodes > MERGED_NODES_MAX {
+                break;
+            }
+            self.merged_nodes += 1;
+            if depth == 0 || main.name == file.name {
+                let (code, message) =
+                    (FindingCode::UndeclaredResource, format!("`{}` includes itself", main.name));
+                self.importer.refuse(code, &item.span, message, "here", "remove it");
+                return None;
+            }
+
+            let included = self.resolve_project(&files, depth - 1)?;
+            self.check_included_project(item, main, &included);
+            let included = map_services(&included, |service| {
+                rebase_paths(service, &main.directory, &file.directory)
+            });
+            root = self.merge_included(&root, &included, &item.span, &main.name);
         }
         Some(root)
+    }
+
+    /// Variables and `configs` are only resolved against the main project's directory.
+    fn check_included_project(&mut self, item: &YamlNode, main: &ComposeFile, root: &YamlNode) {
+        for key in
+            ["env_file", "project_directory"].into_iter().filter(|key| item.get(key).is_some())
+        {
+            outside_subset(self.importer, &item.span, &format!("`{key}` of an `include`"));
+        }
+        if main.directory.is_empty() {
+            return;
+        }
+        let variables = join_path(&main.name, ".env");
+        if self.importer.read(&variables).is_some() {
+            let what = format!("`{variables}` of an included project");
+            outside_subset(self.importer, &item.span, &what);
+        }
+        if let Some(configs) = root.get("configs") {
+            outside_subset(self.importer, &configs.span, "`configs` of an included project");
+        }
     }
 
     fn merge_included(
@@ -266,13 +346,9 @@ impl Merger<'_, '_> {
                 let help = "rename one of them, or merge the files with `-f`";
                 self.importer.refuse(FindingCode::DuplicateKey, span, message, "conflicts", help);
             }
-            entries[place].1 = self.merge_mappings(&old, new);
+            entries[place].1 = self.merge_mappings(section, &old, new);
         }
         YamlNode::map(entries, including.span.clone())
-    }
-
-    fn resolve_extends(&mut self, file: &ComposeFile) -> Rc<YamlNode> {
-        map_services(&file.root, |service| self.resolve_service(file, service, &mut Vec::new()))
     }
 
     /// Merges a service with the one that it extends.
@@ -309,7 +385,14 @@ impl Merger<'_, '_> {
         }
         seen.push(place);
 
-        let services = other.root.entries_of("services");
+        if let [_, second, ..] = &other.documents[..] {
+            outside_subset(
+                self.importer,
+                &second.span,
+                "`extends` from a file of several documents",
+            );
+        }
+        let services = other.documents.first().map_or(&[][..], |root| root.entries_of("services"));
         let Some((_, base)) = services.iter().find(|(key, _)| *key.text == *wanted) else {
             let message = format!("{} has no service `{wanted}` to extend", other.name);
             let known: Vec<&str> = services.iter().map(|(key, _)| &*key.text).collect();
@@ -410,7 +493,14 @@ fn rebase_paths(service: &Rc<YamlNode>, from: &str, to: &str) -> Rc<YamlNode> {
 }
 
 fn rebase_path(node: &Rc<YamlNode>, prefix: &str, is_mount: bool) -> Rc<YamlNode> {
-    let Some(path) = node.text() else { return node.clone() };
+    let Some(path) = node.text() else {
+        return map_values(node, |key, value| match key {
+            "path" | "source" => {
+                rebase_path(value, prefix, node.get_text("type") == Some("volume"))
+            }
+            _ => value.clone(),
+        });
+    };
     // In a mount, a bare name refers to a volume.
     let is_relative = if is_mount { path.starts_with('.') } else { !path.starts_with('/') };
     if !is_relative {

@@ -13,18 +13,18 @@ mod relations;
 use std::ops::Range;
 use std::rc::Rc;
 
-use cluster::Container;
+use cluster::{Container, Fact};
 use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
 use super::command_line::CommandLine;
 use super::image::{Image, ImageSoftware};
-use super::importer::{Importer, Located};
+use super::importer::{FindingPlace, Importer, Located};
 use super::interpolate::{empty_variable, field_text, located_field};
 use super::startup::{ContainerSpec, Mount, Startup, Variable};
 use super::yaml::{YamlKey, YamlNode};
 
-pub(super) use merge::load_compose_files;
+pub(super) use merge::{DEFAULT_NAMES, load_compose_files};
 
 #[derive(Clone, Debug)]
 pub(super) struct Service {
@@ -92,6 +92,13 @@ impl Service {
     pub fn is_deployed(&self) -> bool {
         self.has_server() && self.inactive.is_none()
     }
+}
+
+/// Records that the project uses a part of Compose that is not evaluated here. It could change any
+/// setting.
+pub(super) fn outside_subset(importer: &mut Importer<'_>, place: &impl FindingPlace, what: &str) {
+    let message = format!("{what} is not evaluated, and may change any setting");
+    importer.unknown(Fact::Settings, place, message, "pass the output of `docker compose config`");
 }
 
 /// Reads all services. Anything that Compose rejects is added to `importer.errors`.
@@ -220,6 +227,11 @@ fn check_image(importer: &mut Importer<'_>, service: &Service) {
     if let Some((message, help)) = image.replacement()
         && service.inactive.is_none()
     {
-        importer.report_unsimulated(FindingCode::MissingImage, span, &service.name, message, help);
+        let (code, name) = (FindingCode::MissingImage, &service.name);
+        if service.has_server() {
+            importer.report_unsimulated(code, span, name, message, help);
+        } else {
+            importer.report(Warning, code, span, name, message, help);
+        }
     }
 }

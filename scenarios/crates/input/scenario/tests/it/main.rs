@@ -1,6 +1,8 @@
 //! Tests of the scenario language: all shipped scenarios are valid, every error has a helpful
 //! diagnostic, and the parser never panics.
 
+#![expect(clippy::disallowed_methods, reason = "tests read files that they or the product wrote")]
+
 mod formatter;
 mod kafka_terms;
 mod mistakes;
