@@ -196,7 +196,7 @@ fn relevant_unsimulated_features_are_reported_with_the_verdict() {
         format!("{KAFKA}\nkafka-version = '{version}'\nkafka-config = {{ 'log.dirs' = '/a,/b' }}")
     };
     let steps = "{ at = '6s', do = 'service-time', nodes = 'kafka-1', per-input = '1ms' },
-        { at = '6s', do = 'alter-config', topic = 'orders', config = { 'leader.replication.throttled.replicas' = '*', 'message.timestamp.type' = 'LogAppendTime', 'message.timestamp.difference.max.ms' = '1' } }";
+        { at = '6s', do = 'alter-config', topic = 'orders', config = { 'leader.replication.throttled.replicas' = '*', 'message.timestamp.type' = 'LogAppendTime' } }";
     let clients = "[[clients]]\nid = 'plain'\nproduce = { topic = 'orders' }\n\
                    [[clients]]\nid = 'keyed'\nproduce = { topic = 'orders', keys = 5 }";
     let names = |names: &[&str]| names.iter().map(ToString::to_string).collect();
@@ -206,14 +206,11 @@ fn relevant_unsimulated_features_are_reported_with_the_verdict() {
             settings: names(&["leader.replication.throttled.replicas of orders"]),
         },
         NotSimulated::LogAppendTime { settings: names(&["message.timestamp.type of orders"]) },
-        NotSimulated::TimestampLimits {
-            settings: names(&["message.timestamp.difference.max.ms of orders"]),
-        },
         NotSimulated::AdaptivePartitioning { producers: names(&["plain"]) },
     ];
     let recent = run(8, &cluster("3.9"), steps, clients);
     assert_eq!(recent.not_simulated, expected);
-    assert_eq!(run(8, &cluster("2.8"), steps, clients).not_simulated, expected[..4]);
+    assert_eq!(run(8, &cluster("2.8"), steps, clients).not_simulated, expected[..3]);
     assert_eq!(run(8, &cluster("3.9"), "", clients).not_simulated, expected[..1]);
     let report = render::text::short(&recent, &Style { colour: false, width: 200 });
     assert!(report.lines().nth(2).is_some_and(|line| line.contains("`log.dirs`")), "{report}");

@@ -39,6 +39,7 @@ pub use crate::producer::embedded::{EmbeddedProducer, RecordMetadata, partition_
 
 use crate::admin::metadata_quorum_command::MetadataQuorumCommand;
 use crate::event::KafkaClientEvent;
+pub use crate::producer::is_too_large;
 use crate::read_back::ReadBack;
 pub use admin::roll_check::RollCheck;
 
@@ -111,6 +112,8 @@ pub struct ProducerConfig {
     pub delivery_timeout: Duration,
     /// `buffer.memory`: `send` blocks while it is exhausted.
     pub buffer_bytes: u64,
+    /// `max.request.size`: `send` rejects a larger record.
+    pub request_bytes_max: u32,
     /// `max.block.ms`, after which the application drops the record. `None` if the application
     /// retries `send` instead.
     pub block_max: Option<Duration>,

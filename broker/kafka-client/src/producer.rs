@@ -56,6 +56,14 @@ pub struct Producer {
     acked: u64,
 }
 
+/// Whether `send` throws a `RecordTooLargeException` for a value of this size
+/// (`KafkaProducer.ensureValidRecordSize`).
+pub fn is_too_large(value_bytes: u32, request_bytes_max: u32) -> bool {
+    // `DefaultRecordBatch.estimateBatchSizeUpperBound`, for a record without key and headers.
+    const OVERHEAD_BYTES: u32 = 87;
+    value_bytes.saturating_add(OVERHEAD_BYTES) > request_bytes_max
+}
+
 impl Producer {
     pub fn new(client: &ClientConfig, config: ProducerConfig, cx: &mut Cx<'_>) -> Self {
         let metadata = Metadata::new(
@@ -229,7 +237,11 @@ impl Producer {
             self.next_batch_at = until;
             return;
         }
-        if self.send_records(cx).is_none() {
+        if self.config.samples.is_none()
+            && is_too_large(self.config.record_bytes, self.config.request_bytes_max)
+        {
+            self.drop_records(RequestFailure::Error(ErrorCode(error::MESSAGE_TOO_LARGE)), cx);
+        } else if self.send_records(cx).is_none() {
             if self.blocked_since.is_none() {
                 cx.emit(KafkaClientEvent::SendBlocked);
             }
@@ -237,7 +249,7 @@ impl Producer {
             if self.config.block_max.is_none_or(|max| now < since + max) {
                 return;
             }
-            self.drop_records(cx);
+            self.drop_records(RequestFailure::BlockedTooLong, cx);
         }
         if let Some(samples) = &self.config.samples {
             samples.on_send(now);
@@ -250,20 +262,16 @@ impl Producer {
         }
     }
 
-    /// Drops the records after `send` failed with a `TimeoutException`.
+    /// Drops the records after `send` has failed.
     #[cold]
-    fn drop_records(&mut self, cx: &mut Cx<'_>) {
+    fn drop_records(&mut self, reason: RequestFailure, cx: &mut Cx<'_>) {
         let partition = self.choose_partition().or(self.config.partition).unwrap_or(0);
         let partition = self.partition(partition);
         let batch = self.next_batch;
         self.next_batch += 1;
         let records = self.config.records_per_batch.max(1);
         cx.emit(KafkaClientEvent::Offered { partition: partition.clone(), batch, records });
-        cx.emit(KafkaClientEvent::DeliveryFailed {
-            partition,
-            batch,
-            reason: RequestFailure::BlockedTooLong,
-        });
+        cx.emit(KafkaClientEvent::DeliveryFailed { partition, batch, reason });
     }
 
     /// Makes one call to `send`. Returns the partition and the call number, or `None` if the call

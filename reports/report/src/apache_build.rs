@@ -43,7 +43,6 @@ impl ApacheBuild {
             | ReplicationThrottles { .. }
             | SeveralLogDirs { .. }
             | ClientQuotas { .. }
-            | TimestampLimits { .. }
             | IgnoredSettings { .. }
             | JavaClientProperties { .. }
             | OtherFeatures => true,

@@ -43,11 +43,6 @@ pub enum NotSimulated {
         /// The affected settings.
         settings: Vec<String>,
     },
-    /// These settings make brokers reject records based on their timestamps (KIP-937).
-    TimestampLimits {
-        /// The affected settings.
-        settings: Vec<String>,
-    },
     /// These producers send records without keys while a broker is slow (KIP-794).
     AdaptivePartitioning {
         /// The ids of the producers.
@@ -180,11 +175,6 @@ impl fmt::Display for NotSimulated {
                 f,
                 "`LogAppendTime` ({}). Records keep their producer timestamps, which retention \
                  and compaction then use",
-                first_names(settings, 3)
-            ),
-            Self::TimestampLimits { settings } => write!(
-                f,
-                "timestamp limits ({}). Records are never rejected because of their timestamps",
                 first_names(settings, 3)
             ),
             Self::IgnoredSettings { settings } => {

@@ -15,6 +15,7 @@ use super::admin_request::{
     AdminRequest, Operation, OperationResult, RequestContext, done, error_and_message, failed,
     set_or_create_config, write_znode, zk_failed,
 };
+use crate::config::definition::{ConfigType, Setting};
 use crate::config::keys::broker_key;
 use crate::config::{ConfigResource, DynamicBrokerConfig, KafkaConfig};
 use crate::event::BrokerEvent;
@@ -136,11 +137,13 @@ pub fn apply_changes(
 
 /// The default value of a list config, or `None` if the config is not a list.
 fn default_of_list(name: &str, resource: &ConfigResource, broker: &KafkaConfig) -> Option<String> {
+    let is_list =
+        |setting: &Setting| setting.nearest(broker.release.into()).config_type == ConfigType::List;
     if let ConfigResource::Topic(_) = resource {
-        broker.topic_keys().find(|key| key.name == name && key.config_type.is_list())?;
+        broker.topic_keys().find(|key| key.name == name && is_list(key.setting()))?;
         broker.topic_defaults.get(name)
     } else {
-        let key = broker_key(name).filter(|key| key.config_type.is_list())?;
+        let key = broker_key(name).filter(|key| is_list(key.setting))?;
         key.default(broker.release).map(str::to_owned)
     }
 }

@@ -11,7 +11,7 @@ use m::describe_configs_response::{
 use super::admin_request::{
     AdminRequest, OperationResult, RequestContext, TopicConfigOverrides, done,
 };
-use crate::config::config_type::ConfigType;
+use crate::config::definition::ConfigType;
 use crate::config::keys::broker_key;
 use crate::config::{ConfigResource, DynamicBrokerConfig, KafkaConfig, broker_keys_of, is_dynamic};
 
@@ -119,7 +119,7 @@ impl ConfigHelper<'_> {
                 synonyms.insert(0, synonym(key.name, value, TOPIC_CONFIG));
             }
             let value = own.cloned().or_else(|| inherited.get(key.name));
-            entry(key.name, value, Some(key.config_type), synonyms)
+            entry(key.name, value, Some(key.setting().oldest().config_type), synonyms)
         });
         entries.collect()
     }
@@ -172,7 +172,7 @@ fn broker_entry(
 ) -> DescribeConfigsResourceResult {
     let key = broker_key(name);
     let value = synonyms.first().and_then(|first| first.value.as_deref()).map(str::to_owned);
-    let mut entry = entry(name, value, key.map(|key| key.config_type), synonyms);
+    let mut entry = entry(name, value, key.map(|key| key.setting.oldest().config_type), synonyms);
     entry.read_only = !is_dynamic(name);
     // An unknown key may belong to a plugin and hold a password.
     if key.is_none() && entry.read_only {
@@ -196,7 +196,7 @@ fn entry(
         .with_is_default(source == DEFAULT_CONFIG)
         .with_config_source(source)
         .with_synonyms(synonyms)
-        .with_config_type(config_type.map_or(0, ConfigType::id))
+        .with_config_type(config_type.map_or(0, |config_type| config_type as i8))
         .with_documentation(None)
 }
 

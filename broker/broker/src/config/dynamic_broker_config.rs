@@ -5,10 +5,10 @@ use kafka_wire::id::BrokerId;
 use kraft::metadata::MetadataImage;
 use machine::SortedMap;
 
-use super::config_type::ConfigType;
+use super::definition::parse_non_negative;
 use super::keys::broker_key;
 use super::throttle::{FOLLOWER_THROTTLED_RATE, LEADER_THROTTLED_RATE};
-use super::topic::{TOPIC_KEYS, TopicConfig, UNMODELLED_TOPIC_KEYS};
+use super::topic::{LATER_TOPIC_KEYS, TOPIC_KEYS, TopicConfig};
 use super::{KafkaConfig, has_broker_key, is_record_key};
 
 /// Prefixes of the other keys that Kafka can update dynamically.
@@ -128,9 +128,9 @@ impl DynamicBrokerConfig {
         })?;
         for (name, value) in values {
             if let Some(key) = broker_key(name) {
-                key.config_type.check(name, value.trim())?;
+                key.setting.check_in_any_release(name, value.trim())?;
             } else if is_throttled_rate(name) {
-                ConfigType::Long(0).check(name, value.trim())?;
+                parse_non_negative(name, value.trim())?;
             }
         }
         let dynamic = Self { own: values.clone(), cluster: SortedMap::new() };
@@ -161,6 +161,6 @@ fn is_throttled_rate(name: &str) -> bool {
 }
 
 fn is_dynamic_topic_default(name: &str) -> bool {
-    let mut topic_keys = TOPIC_KEYS.iter().chain(UNMODELLED_TOPIC_KEYS.iter().map(|(key, _)| key));
+    let mut topic_keys = TOPIC_KEYS.iter().chain(LATER_TOPIC_KEYS.iter());
     topic_keys.any(|key| key.broker_key == Some(name)) && name != "log.message.format.version"
 }

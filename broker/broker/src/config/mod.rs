@@ -2,7 +2,7 @@
 //! broker's Kafka version.
 
 mod config_resource;
-pub(crate) mod config_type;
+pub mod definition;
 mod dynamic_broker_config;
 mod endpoint;
 pub(crate) mod keys;
@@ -24,15 +24,17 @@ use crate::mechanism::Mechanisms;
 use crate::sasl::SaslProvider;
 
 pub use config_resource::ConfigResource;
+use definition::Scope;
 pub(crate) use dynamic_broker_config::is_dynamic;
 pub use dynamic_broker_config::{DynamicBrokerConfig, is_cluster_wide_dynamic};
 pub use endpoint::Endpoint;
 pub use keys::{is_listed_key, listed_keys};
+pub use parse::is_built_in_assignor;
 pub use protocol_version::{PROTOCOL_VERSION, ProtocolVersion};
 pub use record_config::{RecordConfig, is_record_key};
 pub use throttle::{FOLLOWER_THROTTLED_RATE, LEADER_THROTTLED_RATE, ThrottledReplicas};
 pub use topic::TopicConfig;
-use topic::{TOPIC_KEYS, TopicKey, UNMODELLED_TOPIC_KEYS, topic_key};
+use topic::{LATER_TOPIC_KEYS, TOPIC_KEYS, TopicKey, topic_key};
 
 /// The maximum number of listeners that a simulated broker supports.
 pub const LISTENERS_MAX: usize = 8;
@@ -45,15 +47,12 @@ pub fn broker_keys() -> impl Iterator<Item = &'static str> {
 
 /// The broker keys of `release` that are modelled or provide topic config defaults.
 pub fn broker_keys_of(release: &'static KafkaRelease) -> impl Iterator<Item = &'static str> {
-    keys::BROKER_KEYS.iter().filter(move |key| key.exists_in(release)).map(|key| key.name)
+    keys::BROKER_KEYS.split_whitespace().filter(move |name| is_modelled_key(name, release))
 }
 
 /// Whether this version of Kafka has the key, modelled or not.
 pub fn has_broker_key(name: &str, release: &'static KafkaRelease) -> bool {
-    match keys::broker_key(name) {
-        Some(key) => key.exists_in(release),
-        None => keys::is_unmodelled_key(name, release),
-    }
+    Scope::Broker.definition(name, release.into()).is_some() || keys::is_undefined_key(name)
 }
 
 /// Whether this version of Kafka has the key, and a simulated broker reads it.
@@ -73,7 +72,7 @@ pub fn broker_key_default(name: &str, release: &'static KafkaRelease) -> Option<
 
 /// Whether any Kafka release has this broker key, modelled or not.
 pub fn is_broker_key(name: &str) -> bool {
-    KafkaRelease::all().any(|release| has_broker_key(name, release))
+    Scope::Broker.setting(name).is_some() || keys::is_undefined_key(name)
 }
 
 pub fn topic_keys() -> impl Iterator<Item = &'static str> {
@@ -82,10 +81,15 @@ pub fn topic_keys() -> impl Iterator<Item = &'static str> {
 
 /// The [`topic_keys`], and those of later releases that are not modelled.
 pub fn all_topic_keys() -> impl Iterator<Item = &'static str> {
-    topic_keys().chain(UNMODELLED_TOPIC_KEYS.iter().map(|(key, _)| key.name))
+    topic_keys().chain(LATER_TOPIC_KEYS.iter().map(|key| key.name))
 }
 
-/// The broker key that provides the default for a topic config.
+/// The broker key that provides the default for any topic config, modelled or not.
+pub fn broker_key_of_any_topic_key(name: &str) -> Option<&'static str> {
+    topic_key(name).or_else(|| topic::later_topic_key(name))?.broker_key
+}
+
+/// The broker key that provides the default for one of the [`topic_keys`].
 pub fn broker_key_of_topic_key(name: &str) -> Option<&'static str> {
     topic_key(name)?.broker_key
 }
@@ -241,7 +245,7 @@ pub struct KafkaConfig {
     /// Not a Kafka config. If true, a ZooKeeper-mode controller does not cancel a reassignment
     /// whose new replicas are the only ones in sync. A KRaft controller never does.
     pub keeps_last_in_sync_replica: bool,
-    /// Not a Kafka config. Whether a topic's [`RecordConfig`] takes effect. It is false in
+    /// Not a Kafka config. Whether a topic's [`RecordConfig`] may rewrite a batch. It is false in
     /// simulated runs, because invariants identify each batch by the checksum that the producer
     /// computed.
     pub applies_record_configs: bool,
@@ -411,8 +415,7 @@ impl KafkaConfig {
     ) -> impl Iterator<Item = &'static TopicKey> {
         let modelled =
             TOPIC_KEYS.iter().filter(move |key| is_wanted(key) && has_topic_key(key, self.release));
-        let unmodelled =
-            UNMODELLED_TOPIC_KEYS.iter().map(|(key, _)| key).filter(move |key| is_wanted(key));
+        let unmodelled = LATER_TOPIC_KEYS.iter().filter(move |key| is_wanted(key));
         modelled.chain(unmodelled.filter(|key| self.topic_defaults.verbatim.contains_key(key.name)))
     }
 
@@ -447,11 +450,8 @@ impl KafkaConfig {
         self.originals.get(name).or_else(|| self.originals.get(synonym)).map(String::as_str)
     }
 
-    /// The default value of a key that is modelled or provides a topic config default.
     pub(crate) fn default_value(&self, name: &str) -> Option<&'static str> {
-        let topic_entry =
-            UNMODELLED_TOPIC_KEYS.iter().find(|(key, _)| key.broker_key == Some(name));
-        broker_key_default(name, self.release).or(topic_entry.map(|(_, default)| *default))
+        Scope::Broker.setting(name)?.nearest(self.release.into()).default
     }
 
     pub fn raft_config(&self) -> RaftConfig {

@@ -2,19 +2,19 @@
 
 use kafka_wire::Api;
 use kafka_wire::id::BrokerId;
-use kafka_wire::release::{ConfigChange, KafkaRelease};
+use kafka_wire::release::KafkaRelease;
 use kraft::raft::{QuorumConfig, StorageFormat};
 use machine::{Duration, SortedMap, SortedSet};
 
-use super::config_type::parse_boolean;
+use super::definition::parse_boolean;
 use super::endpoint::{Endpoint, parse_endpoints, split_list};
 use super::keys;
 use super::record_config::{TIMESTAMP_AFTER_MAX, TIMESTAMP_BEFORE_MAX};
-use super::topic::{TOPIC_KEYS, TopicConfig, duration_from_millis, unmodelled_topic_key};
+use super::topic::{LATER_TOPIC_KEYS, TOPIC_KEYS, TopicConfig, duration_from_millis};
 use super::{
     ConfigError, ConfigWarning, GroupConfig, KafkaConfig, MIGRATION_ENABLE, MigrationConfig,
-    PROTOCOL_VERSION, ProcessRoles, ProtocolVersion, TransactionConfig, broker_key_default,
-    has_broker_key, is_modelled_key,
+    PROTOCOL_VERSION, ProcessRoles, ProtocolVersion, TransactionConfig, has_broker_key,
+    is_modelled_key,
 };
 use crate::mechanism::{IsrWrite, Mechanisms, ProducerIdAllocation, Truncation};
 
@@ -64,7 +64,9 @@ impl BrokerProperties {
         for (name, value) in &self.originals {
             match keys::broker_key(name) {
                 Some(key) if key.exists_in(self.release) => {
-                    key.config_type.check(name, value).map_err(|what| config_error(name, what))?;
+                    key.setting
+                        .check_in_any_release(name, value)
+                        .map_err(|what| config_error(name, what))?;
                     let differs = key.default(self.release) != Some(value);
                     let is_plugin = match name.as_str() {
                         REPLICA_SELECTOR => value != RACK_AWARE_SELECTOR,
@@ -435,10 +437,15 @@ impl BrokerProperties {
         }
     }
 
-    fn topic_defaults(&self) -> TopicConfig {
+    fn topic_defaults(&self) -> Result<TopicConfig, ConfigError> {
         let mut config = TopicConfig::default();
         for key in TOPIC_KEYS {
             let value = key.broker_key.map(|broker| self.topic_default(broker)).unwrap_or_default();
+            // Before 3.3, some values are rejected only when they become a `LogConfig`.
+            if let Some(name) = key.broker_key {
+                let checked = key.setting().check_in_any_release(name, &value);
+                checked.map_err(|what| config_error(name, what))?;
+            }
             config.set(key.name, &value);
             config.records.set(key.name, &value).expect("all values were validated");
         }
@@ -446,20 +453,14 @@ impl BrokerProperties {
             let value = self.topic_default(&format!("log.{name}"));
             config.records.set(name, &value).expect("all values were validated");
         }
-        for change in self.release.config_changes.newest_first() {
-            if let ConfigChange::AddedUnmodelledForTopics(names) = change {
-                for name in *names {
-                    let (key, default) =
-                        unmodelled_topic_key(name).expect("the topic key has a default");
-                    let of_broker = key.broker_key.and_then(|broker| {
-                        let given = self.originals.get(broker).map(String::as_str);
-                        given.or_else(|| broker_key_default(broker, self.release))
-                    });
-                    config.set(name, of_broker.unwrap_or(default));
-                }
+        for key in LATER_TOPIC_KEYS.iter() {
+            if let Some(definition) = key.setting().in_release(self.release.into()) {
+                let given = key.broker_key.and_then(|broker| self.originals.get(broker));
+                let value = given.map(String::as_str).or(definition.default);
+                config.set(key.name, value.unwrap_or_default());
             }
         }
-        config
+        Ok(config)
     }
 
     fn group_config(&self) -> GroupConfig {
@@ -637,7 +638,7 @@ impl BrokerProperties {
             index_bytes_max: self.non_negative("log.index.size.max.bytes"),
             group: self.group_config(),
             transaction: self.transaction_config(),
-            topic_defaults: self.topic_defaults(),
+            topic_defaults: self.topic_defaults()?,
             inter_node_release,
             migration: self.migration_config()?,
             new_cluster_id: None,
@@ -660,6 +661,11 @@ const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareRepl
 const HOUR: i64 = 3_600_000;
 const VOTERS: &str = "controller.quorum.voters";
 const CONTROLLER_NAMES: &str = "controller.listener.names";
+
+/// Whether an entry of `group.consumer.assignors` is one of Kafka's own.
+pub fn is_built_in_assignor(name: &str) -> bool {
+    built_in_assignor(name.trim()).is_some()
+}
 
 /// Resolves a short name or class name to the name of a built-in Kafka assignor.
 fn built_in_assignor(name: &str) -> Option<&'static str> {

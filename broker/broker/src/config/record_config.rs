@@ -1,8 +1,10 @@
 //! The topic configs that restrict record timestamps and control how the leader rewrites batches.
 
+use std::ops::RangeInclusive;
+
 use kafka_wire::record_batch::Compression;
 
-use super::config_type::ConfigType;
+use super::definition::parse_non_negative;
 
 pub(super) const TIMESTAMP_BEFORE_MAX: &str = "message.timestamp.before.max.ms";
 pub(super) const TIMESTAMP_AFTER_MAX: &str = "message.timestamp.after.max.ms";
@@ -10,8 +12,8 @@ const TIMESTAMP_DIFFERENCE_MAX: &str = "message.timestamp.difference.max.ms";
 const TIMESTAMP_TYPE: &str = "message.timestamp.type";
 const COMPRESSION_TYPE: &str = "compression.type";
 
-/// Whether this topic or broker config takes effect only if
-/// [`super::KafkaConfig::applies_record_configs`] is set.
+/// Whether this topic or broker config is part of [`RecordConfig`]. Those that rewrite a batch take
+/// effect only if [`super::KafkaConfig::applies_record_configs`] is set.
 pub fn is_record_key(name: &str) -> bool {
     matches!(
         name.strip_prefix("log.").unwrap_or(name),
@@ -42,10 +44,7 @@ impl RecordConfig {
     /// # Errors
     /// Returns the message of Kafka's `ConfigException` if the value is invalid.
     pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
-        let limit = || {
-            ConfigType::Long(0).check(name, value)?;
-            Ok::<_, String>(value.parse().ok().filter(|ms| *ms < i64::MAX))
-        };
+        let limit = || parse_non_negative(name, value).map(|ms| (ms < i64::MAX).then_some(ms));
         match name {
             COMPRESSION_TYPE => self.compression = Compression::of_broker_name(value),
             TIMESTAMP_TYPE => self.has_log_append_time = value == "LogAppendTime",
@@ -57,15 +56,12 @@ impl RecordConfig {
         Ok(())
     }
 
-    /// How far in the past a timestamp may be. Falls back to the older config that limits both
-    /// directions (KIP-937).
-    pub fn timestamp_before_max_ms(&self) -> i64 {
-        self.timestamp_before_max_ms.or(self.timestamp_difference_max_ms).unwrap_or(i64::MAX)
-    }
-
-    /// How far in the future a timestamp may be, with the same fallback as
-    /// [`Self::timestamp_before_max_ms`].
-    pub fn timestamp_after_max_ms(&self) -> i64 {
-        self.timestamp_after_max_ms.or(self.timestamp_difference_max_ms).unwrap_or(i64::MAX)
+    /// The timestamps that a leader accepts at `now`, in milliseconds. Each limit falls back to the
+    /// older config for both directions (KIP-937).
+    #[inline]
+    pub fn valid_timestamps(&self, now: i64) -> RangeInclusive<i64> {
+        let limit = |own: Option<i64>| own.or(self.timestamp_difference_max_ms).unwrap_or(i64::MAX);
+        now.saturating_sub(limit(self.timestamp_before_max_ms))
+            ..=now.saturating_add(limit(self.timestamp_after_max_ms))
     }
 }

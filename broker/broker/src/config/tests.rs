@@ -1,7 +1,7 @@
 //! Tests for `server.properties` defaults, overrides and errors.
 
 use kafka_wire::id::BrokerId;
-use kafka_wire::release::{ConfigChange, KafkaRelease, table};
+use kafka_wire::release::{KafkaRelease, table};
 use machine::{Duration, SortedMap};
 use proptest::prelude::*;
 
@@ -39,17 +39,23 @@ fn error(text: &str) -> String {
 }
 
 #[test]
-fn releases_change_only_keys_that_exist() {
-    for change in KafkaRelease::LATEST.config_changes.newest_first() {
-        let names = match change {
-            ConfigChange::Added(names) | ConfigChange::Removed(names) => *names,
-            ConfigChange::NewDefault(name, _) => std::slice::from_ref(name),
-            ConfigChange::AddedUnmodelled(_) | ConfigChange::AddedUnmodelledForTopics(_) => {
-                continue;
-            }
-        };
-        for name in names {
-            assert!(super::keys::broker_key(name).is_some(), "{name} is not in `BROKER_KEYS`");
+fn each_release_has_its_own_settings_defaults_and_ranges() {
+    use super::definition::{ReleaseLine, Scope};
+    let of = |name, major, minor| Scope::Broker.definition(name, ReleaseLine(major, minor));
+    let segment = |major, minor| of("log.segment.bytes", major, minor)?.check("it", "524288").err();
+    assert_eq!(segment(3, 9), None);
+    assert!(segment(4, 0).is_some_and(|error| error.ends_with("at least 1048576")));
+    assert!(of("zookeeper.connect", 3, 9).is_some() && of("zookeeper.connect", 4, 0).is_none());
+    let acks =
+        |major, minor| Scope::Producer.definition("acks", ReleaseLine(major, minor))?.default;
+    assert_eq!((acks(2, 8), acks(3, 0)), (Some("1"), Some("all")));
+
+    for release in KafkaRelease::all() {
+        assert!(Scope::Broker.definition("log.dirs", release.into()).is_some(), "{release}");
+        for name in super::broker_keys_of(release) {
+            let definition = Scope::Broker.definition(name, release.into()).expect("it exists");
+            let default = definition.default.map(|value| definition.check(name, value));
+            assert_eq!(default.unwrap_or(Ok(())), Ok(()));
         }
     }
 }

@@ -1,13 +1,12 @@
-//! Topic configs (`kafka.log.LogConfig`): their names, their types, and the broker configs that
-//! provide their defaults.
+//! Topic configs (`kafka.log.LogConfig`): their values, and the broker configs that provide
+//! their defaults.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use machine::{Duration, SortedMap, SortedSet};
 
-use super::config_type::ConfigType::{Boolean, Int, IntBetween, Long};
-use super::config_type::{ANY_LONG, ConfigType, parse_boolean};
-use super::keys::{CLEANUP_POLICIES, COMPRESSION_TYPES, TIMESTAMP_TYPES, broker_key};
+use super::definition::{Scope, Setting, invalid_value, parse_boolean};
+use super::keys::broker_key;
 use super::record_config::{RecordConfig, is_record_key};
 use super::throttle::{FOLLOWER_THROTTLED_REPLICAS, LEADER_THROTTLED_REPLICAS, ThrottledReplicas};
 
@@ -64,84 +63,84 @@ pub struct TopicConfig {
 
 pub(crate) struct TopicKey {
     pub name: &'static str,
-    pub config_type: ConfigType,
     /// The broker key that provides the default; `None` if there is none.
     pub broker_key: Option<&'static str>,
 }
 
-const fn key(name: &'static str, config_type: ConfigType, broker_key: &'static str) -> TopicKey {
-    TopicKey { name, config_type, broker_key: Some(broker_key) }
+impl TopicKey {
+    pub(crate) fn setting(&self) -> &'static Setting {
+        Scope::Topic.setting(self.name).expect("Kafka has the topic config")
+    }
+
+    fn check(&self, value: &str) -> Result<(), String> {
+        let is_throttle =
+            matches!(self.name, LEADER_THROTTLED_REPLICAS | FOLLOWER_THROTTLED_REPLICAS);
+        if is_throttle && !is_replica_list(value) {
+            let reason = "Value must be * or a list of [partitionId]:[brokerId]";
+            return Err(invalid_value(self.name, value, reason));
+        }
+        self.setting().check_in_any_release(self.name, value)
+    }
 }
 
-const fn without_broker_key(name: &'static str, config_type: ConfigType) -> TopicKey {
-    TopicKey { name, config_type, broker_key: None }
+/// `ThrottledReplicaListValidator`
+fn is_replica_list(value: &str) -> bool {
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let is_replica = |item: &str| {
+        item.split_once(':')
+            .is_some_and(|(partition, broker)| is_number(partition) && is_number(broker))
+    };
+    value == "*" || super::endpoint::split_list(value).all(is_replica)
 }
 
-/// The topic config keys, in alphabetical order.
+const fn key(name: &'static str, broker_key: &'static str) -> TopicKey {
+    TopicKey { name, broker_key: Some(broker_key) }
+}
+
+/// The topic configs of the oldest release, in alphabetical order.
 pub(crate) const TOPIC_KEYS: &[TopicKey] = &[
-    key("cleanup.policy", ConfigType::ValidList(CLEANUP_POLICIES), "log.cleanup.policy"),
-    key("compression.type", ConfigType::ValidString(COMPRESSION_TYPES), "compression.type"),
-    key("delete.retention.ms", ConfigType::Long(0), "log.cleaner.delete.retention.ms"),
-    key("file.delete.delay.ms", ConfigType::Long(0), "log.segment.delete.delay.ms"),
-    key("flush.messages", ConfigType::Long(0), "log.flush.interval.messages"),
-    key("flush.ms", ConfigType::Long(0), "log.flush.interval.ms"),
-    without_broker_key(FOLLOWER_THROTTLED_REPLICAS, ConfigType::ReplicaList),
-    key("index.interval.bytes", ConfigType::Int(0), "log.index.interval.bytes"),
-    without_broker_key(LEADER_THROTTLED_REPLICAS, ConfigType::ReplicaList),
-    key("max.compaction.lag.ms", ConfigType::Long(1), "log.cleaner.max.compaction.lag.ms"),
-    key("max.message.bytes", ConfigType::Int(0), "message.max.bytes"),
-    key("message.downconversion.enable", ConfigType::Boolean, "log.message.downconversion.enable"),
-    key("message.format.version", ConfigType::Text, "log.message.format.version"),
-    key(
-        "message.timestamp.difference.max.ms",
-        ConfigType::Long(0),
-        "log.message.timestamp.difference.max.ms",
-    ),
-    key(
-        "message.timestamp.type",
-        ConfigType::ValidString(TIMESTAMP_TYPES),
-        "log.message.timestamp.type",
-    ),
-    key("min.cleanable.dirty.ratio", ConfigType::Double, "log.cleaner.min.cleanable.ratio"),
-    key("min.compaction.lag.ms", ConfigType::Long(0), "log.cleaner.min.compaction.lag.ms"),
-    key("min.insync.replicas", ConfigType::Int(1), "min.insync.replicas"),
-    key("preallocate", ConfigType::Boolean, "log.preallocate"),
-    key("retention.bytes", ANY_LONG, "log.retention.bytes"),
-    key("retention.ms", ConfigType::Long(-1), "log.retention.ms"),
-    key("segment.bytes", ConfigType::Int(14), "log.segment.bytes"),
-    key("segment.index.bytes", ConfigType::Int(0), "log.index.size.max.bytes"),
-    key("segment.jitter.ms", ConfigType::Long(0), "log.roll.jitter.ms"),
-    key("segment.ms", ConfigType::Long(1), "log.roll.ms"),
-    key("unclean.leader.election.enable", ConfigType::Boolean, "unclean.leader.election.enable"),
+    key("cleanup.policy", "log.cleanup.policy"),
+    key("compression.type", "compression.type"),
+    key("delete.retention.ms", "log.cleaner.delete.retention.ms"),
+    key("file.delete.delay.ms", "log.segment.delete.delay.ms"),
+    key("flush.messages", "log.flush.interval.messages"),
+    key("flush.ms", "log.flush.interval.ms"),
+    TopicKey { name: FOLLOWER_THROTTLED_REPLICAS, broker_key: None },
+    key("index.interval.bytes", "log.index.interval.bytes"),
+    TopicKey { name: LEADER_THROTTLED_REPLICAS, broker_key: None },
+    key("max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
+    key("max.message.bytes", "message.max.bytes"),
+    key("message.downconversion.enable", "log.message.downconversion.enable"),
+    key("message.format.version", "log.message.format.version"),
+    key("message.timestamp.difference.max.ms", "log.message.timestamp.difference.max.ms"),
+    key("message.timestamp.type", "log.message.timestamp.type"),
+    key("min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio"),
+    key("min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms"),
+    key("min.insync.replicas", "min.insync.replicas"),
+    key("preallocate", "log.preallocate"),
+    key("retention.bytes", "log.retention.bytes"),
+    key("retention.ms", "log.retention.ms"),
+    key("segment.bytes", "log.segment.bytes"),
+    key("segment.index.bytes", "log.index.size.max.bytes"),
+    key("segment.jitter.ms", "log.roll.jitter.ms"),
+    key("segment.ms", "log.roll.ms"),
+    key("unclean.leader.election.enable", "unclean.leader.election.enable"),
 ];
 
-/// Topic configs from later releases that are not modelled, with their defaults. The release table
-/// records when each was added.
-pub(super) const UNMODELLED_TOPIC_KEYS: &[(TopicKey, &str)] = &[
-    (key("compression.gzip.level", IntBetween(-1, 9), "compression.gzip.level"), "-1"),
-    (key("compression.lz4.level", IntBetween(1, 17), "compression.lz4.level"), "9"),
-    (key("compression.zstd.level", IntBetween(-131_072, 22), "compression.zstd.level"), "3"),
-    (without_broker_key("errors.deadletterqueue.group.enable", Boolean), "false"),
-    (key("local.retention.bytes", Long(-2), "log.local.retention.bytes"), "-2"),
-    (key("local.retention.ms", Long(-2), "log.local.retention.ms"), "-2"),
-    (key("max.decompressed.message.bytes", Int(1), "max.decompressed.message.bytes"), "2147483639"),
-    (
-        key("message.timestamp.after.max.ms", Long(0), "log.message.timestamp.after.max.ms"),
-        "9223372036854775807",
-    ),
-    (
-        key("message.timestamp.before.max.ms", Long(0), "log.message.timestamp.before.max.ms"),
-        "9223372036854775807",
-    ),
-    (key("remote.copy.lag.bytes", Long(-1), "log.remote.copy.lag.bytes"), "-1"),
-    (key("remote.copy.lag.ms", Long(-1), "log.remote.copy.lag.ms"), "0"),
-    (without_broker_key("remote.log.copy.disable", Boolean), "false"),
-    (without_broker_key("remote.log.delete.on.disable", Boolean), "false"),
-    (without_broker_key("remote.storage.enable", Boolean), "false"),
-];
+/// The topic configs that later releases have added, except for internal ones.
+pub(super) static LATER_TOPIC_KEYS: LazyLock<Vec<TopicKey>> = LazyLock::new(|| {
+    let names = Scope::Topic.names();
+    let later = names.filter(|name| topic_key(name).is_none() && !name.starts_with("internal."));
+    let key = |name| {
+        let mut of_broker = Scope::Broker.names();
+        let broker_key = of_broker.find(|key| key.strip_prefix("log.").unwrap_or(key) == name);
+        TopicKey { name, broker_key }
+    };
+    later.map(key).collect()
+});
 
-pub(super) fn unmodelled_topic_key(name: &str) -> Option<&'static (TopicKey, &'static str)> {
-    UNMODELLED_TOPIC_KEYS.iter().find(|(key, _)| key.name == name)
+pub(super) fn later_topic_key(name: &str) -> Option<&'static TopicKey> {
+    LATER_TOPIC_KEYS.iter().find(|key| key.name == name)
 }
 
 pub(super) fn topic_key(name: &str) -> Option<&'static TopicKey> {
@@ -174,9 +173,9 @@ impl TopicConfig {
             if !has_effect(name) && self.get(name).is_none_or(|default| default != value) {
                 config.ignored.insert(name.clone());
             }
-            let key = topic_key(name).or_else(|| Some(&unmodelled_topic_key(name)?.0));
+            let key = topic_key(name).or_else(|| later_topic_key(name));
             let key = key.expect("the config names were validated");
-            key.config_type.check(name, value)?;
+            key.check(value)?;
             config.set(name, value);
         }
         config.check_compaction_lags()?;

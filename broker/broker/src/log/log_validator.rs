@@ -80,8 +80,8 @@ impl ValidatedBatch {
 pub(super) struct LogValidator<'a> {
     pub partition: &'a TopicPartition,
     pub is_compacted: bool,
-    /// `None` if batches must not be modified.
-    pub config: Option<&'a RecordConfig>,
+    pub config: &'a RecordConfig,
+    pub may_rewrite: bool,
     /// Milliseconds since the Unix epoch.
     pub now: i64,
 }
@@ -98,7 +98,8 @@ impl LogValidator<'_> {
         let (mut max_timestamp, mut offset) = self.validate_records(header, &records)?;
         let mut rewritten = None;
         let mut is_compressed = header.is_compressed();
-        if let Some(config) = self.config {
+        let config = self.config;
+        if self.may_rewrite {
             if let Some(target) = config.compression
                 && header.compression() != Some(target)
             {
@@ -166,11 +167,10 @@ impl LogValidator<'_> {
                 )
             });
         }
-        let Some(config) = self.config else { return };
+        let config = self.config;
         let timestamp = record.timestamp;
         if !config.has_log_append_time && timestamp != NO_TIMESTAMP {
-            let earliest = self.now.saturating_sub(config.timestamp_before_max_ms());
-            let latest = self.now.saturating_add(config.timestamp_after_max_ms());
+            let (earliest, latest) = config.valid_timestamps(self.now).into_inner();
             if !(earliest..=latest).contains(&timestamp) {
                 rejected.has_invalid_timestamp = true;
                 rejected.add(index, || {

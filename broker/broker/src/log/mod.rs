@@ -522,14 +522,22 @@ impl Log {
             return Err(LogError::InvalidRecord);
         }
         let is_compacted = self.config.compact;
-        if !is_of_client || !(is_compacted || header.is_compressed() || self.applies_record_config)
+        let may_rewrite = self.applies_record_config;
+        // A simulated producer's records are in order, so the header has their extreme timestamps.
+        let has_valid_times = || {
+            let valid = self.config.records.valid_timestamps(cx.wall_time().as_millis());
+            valid.contains(&header.first_timestamp) && valid.contains(&header.max_timestamp)
+        };
+        if !is_of_client
+            || !(is_compacted || header.is_compressed() || may_rewrite) && has_valid_times()
         {
             return ValidatedBatch::unchanged(header, batch);
         }
         let validator = LogValidator {
             partition: &self.partition,
             is_compacted,
-            config: self.applies_record_config.then_some(&self.config.records),
+            config: &self.config.records,
+            may_rewrite,
             now: cx.wall_time().as_millis(),
         };
         validator.validate(header, records)

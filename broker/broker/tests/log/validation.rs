@@ -115,7 +115,8 @@ fn kafka_4_allows_timestamps_an_hour_ahead_and_topics_can_override_limits() {
                 .expect("the properties are valid");
         let records = config.topic_defaults.with_overrides(&overrides.iter().map(pair).collect());
         records.map(|config| {
-            (config.records.timestamp_before_max_ms(), config.records.timestamp_after_max_ms())
+            let (earliest, latest) = config.records.valid_timestamps(0).into_inner();
+            (-earliest, latest)
         })
     };
     let before = ("message.timestamp.before.max.ms", "5");

@@ -224,6 +224,7 @@ pub fn producer() -> ProducerConfig {
         request_timeout: Duration::from_secs(30),
         delivery_timeout: Duration::from_secs(120),
         buffer_bytes: 32 << 20,
+        request_bytes_max: 1 << 20,
         block_max: None,
         metadata_age_max: Duration::from_secs(300),
     }

@@ -173,20 +173,6 @@ pub enum ElectionTool {
     LeaderElection,
 }
 
-/// A change to the broker (`server.properties`) or topic config keys. The types and original
-/// defaults of the keys are in the broker's `config/keys.rs`.
-#[derive(Clone, Copy, Debug)]
-pub enum ConfigChange {
-    Added(&'static [&'static str]),
-    Removed(&'static [&'static str]),
-    /// A key and its new default.
-    NewDefault(&'static str, &'static str),
-    /// The prefixes of new keys that are accepted, but have no effect here.
-    AddedUnmodelled(&'static [&'static str]),
-    /// New topic configs that are validated and described, but have no effect here.
-    AddedUnmodelledForTopics(&'static [&'static str]),
-}
-
 /// A list that each release can extend.
 #[derive(Clone, Copy, Debug)]
 pub struct Cumulative<T: 'static> {

@@ -30,7 +30,6 @@ pub struct KafkaRelease {
     pub api_versions: ApiVersions,
     /// Errors that were renamed in a later release, with their names in this release.
     former_error_names: &'static [(i16, &'static str)],
-    pub config_changes: Cumulative<ConfigChange>,
     pub broker: BrokerBehaviour,
     pub coordinators: CoordinatorBehaviour,
     pub client_defaults: ClientDefaults,

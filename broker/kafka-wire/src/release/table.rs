@@ -8,9 +8,6 @@ use machine::Duration;
 
 use super::KafkaRelease;
 use super::broker_mechanisms::*;
-use super::facts::ConfigChange::{
-    Added, AddedUnmodelled, AddedUnmodelledForTopics, NewDefault, Removed,
-};
 use super::facts::*;
 use super::kraft_mechanisms::*;
 use crate::{Api, error};
@@ -74,7 +71,6 @@ pub const V2_3: &KafkaRelease = &KafkaRelease {
         // Version 0 keeps offsets in ZooKeeper, which is not simulated.
         .starting_at(&[(Api::OffsetCommit, 1), (Api::OffsetFetch, 1)]),
     former_error_names: &[(error::NOT_LEADER_OR_FOLLOWER, "NOT_LEADER_FOR_PARTITION")],
-    config_changes: Cumulative::new(&[]),
     broker: BrokerBehaviour {
         mechanisms: BrokerMechanisms {
             truncation: Truncation::ByLeaderEpochRepeated,
@@ -188,14 +184,6 @@ pub const V2_5: &KafkaRelease = &KafkaRelease {
         (Api::ListPartitionReassignments, 0),
         (Api::OffsetDelete, 0),
     ]),
-    config_changes: V2_3.config_changes.with(&[
-        Added(&["fetch.max.bytes", "replica.selector.class"]),
-        NewDefault("zookeeper.session.timeout.ms", "18000"), // 2.5, KIP-537
-        NewDefault("replica.lag.time.max.ms", "30000"),      // 2.5, KIP-537
-        NewDefault("message.max.bytes", "1048588"),
-        NewDefault("transaction.abort.timed.out.transaction.cleanup.interval.ms", "10000"),
-        NewDefault("log.message.format.version", "2.5-IV0"),
-    ]),
     broker: BrokerBehaviour {
         mechanisms: BrokerMechanisms {
             fetch_fencing: FetchFencing::On, // 2.5, KAFKA-9338
@@ -260,41 +248,6 @@ pub const V2_8: &KafkaRelease = &KafkaRelease {
         (Api::DescribeCluster, 0),
     ]),
     former_error_names: &[], // 2.6, KAFKA-10223
-    config_changes: V2_5.config_changes.with(&[
-        Added(&["process.roles"]),
-        NewDefault("log.message.format.version", "2.8-IV1"),
-        // The keys added by all releases from this one to 4.1.
-        AddedUnmodelled(&[
-            "compression.gzip.",
-            "compression.lz4.",
-            "compression.zstd.",
-            "controller.quota.",
-            "delegation.token.secret.key",
-            "early.start.listeners",
-            "group.consumer.",
-            "group.coordinator.",
-            "group.share.",
-            "group.streams.",
-            "log.dir.failure.",
-            "log.initial.task.",
-            "log.local.retention.",
-            "max.connection.creation.rate",
-            "max.request.partition.",
-            "metadata.log.segment.min.",
-            "producer.id.expiration.check.",
-            "remote.",
-            "rlmm.",
-            "rsm.",
-            "server.max.startup.",
-            "share.",
-            "socket.connection.setup.",
-            "socket.listen.backlog.",
-            "telemetry.",
-            "transaction.two.phase.",
-            "unstable.",
-            "zookeeper.metadata.migration.",
-        ]),
-    ]),
     broker: BrokerBehaviour {
         mechanisms: BrokerMechanisms {
             truncation: Truncation::OnFetch,     // 2.8, KIP-595
@@ -391,62 +344,6 @@ const V3_0: &KafkaRelease = &KafkaRelease {
         (Api::DescribeTopicPartitions, 0),
         (Api::AddRaftVoter, 0),
         (Api::RemoveRaftVoter, 0),
-    ]),
-    config_changes: V2_8.config_changes.with(&[
-        Added(&[
-            "log.message.timestamp.after.max.ms",  // 3.6, KIP-937
-            "log.message.timestamp.before.max.ms", // 3.6, KIP-937
-            "producer.id.expiration.ms",
-            "transaction.partition.verification.enable",
-            "group.coordinator.rebalance.protocols",
-            "group.consumer.assignors",
-            "group.consumer.session.timeout.ms",
-            "group.consumer.heartbeat.interval.ms",
-            "group.consumer.min.session.timeout.ms",
-            "group.consumer.max.session.timeout.ms",
-            "group.consumer.min.heartbeat.interval.ms",
-            "group.consumer.max.heartbeat.interval.ms",
-            "group.consumer.max.size",
-            "node.id",
-            "zookeeper.metadata.migration.enable",
-            "zookeeper.metadata.migration.min.batch.size",
-            "controller.listener.names",
-            "controller.quorum.voters",
-            "controller.quorum.bootstrap.servers",
-            "controller.quorum.election.timeout.ms",
-            "controller.quorum.election.backoff.max.ms",
-            "controller.quorum.fetch.timeout.ms",
-            "controller.quorum.append.linger.ms",
-            "controller.quorum.request.timeout.ms",
-            "controller.quorum.retry.backoff.ms",
-            "broker.heartbeat.interval.ms",
-            "broker.session.timeout.ms",
-            "initial.broker.registration.timeout.ms",
-            "unclean.leader.election.interval.ms",
-            "metadata.log.dir",
-            "metadata.log.segment.bytes",
-            "metadata.log.segment.ms",
-            "metadata.log.max.record.bytes.between.snapshots",
-            "metadata.log.max.snapshot.interval.ms",
-            "metadata.max.retention.bytes",
-            "metadata.max.retention.ms",
-            "metadata.max.idle.interval.ms",
-        ]),
-        Removed(&["port", "host.name", "advertised.host.name", "advertised.port"]),
-        NewDefault("listeners", "PLAINTEXT://:9092"),
-        NewDefault("log.message.format.version", "3.0-IV1"),
-        AddedUnmodelledForTopics(&[
-            "compression.gzip.level",
-            "compression.lz4.level",
-            "compression.zstd.level",
-            "local.retention.bytes",
-            "local.retention.ms",
-            "message.timestamp.after.max.ms",
-            "message.timestamp.before.max.ms",
-            "remote.log.copy.disable",
-            "remote.log.delete.on.disable",
-            "remote.storage.enable",
-        ]),
     ]),
     broker: BrokerBehaviour {
         reports_late_transactions: true,           // 3.2
@@ -562,31 +459,6 @@ pub const V4_0: &KafkaRelease = &KafkaRelease {
             (Api::AlterPartition, 2),
         ]),
     coordinators: CoordinatorBehaviour { is_new_group_coordinator: true, ..V3_9.coordinators },
-    config_changes: V3_9.config_changes.with(&[
-        Added(&[
-            "add.partitions.to.txn.retry.backoff.ms",
-            "add.partitions.to.txn.retry.backoff.max.ms",
-        ]),
-        Removed(&[
-            "zookeeper.connect",
-            "zookeeper.session.timeout.ms",
-            "zookeeper.connection.timeout.ms",
-            "zookeeper.max.in.flight.requests",
-            "zookeeper.metadata.migration.enable",
-            "zookeeper.metadata.migration.min.batch.size",
-            "broker.id.generation.enable",
-            "reserved.broker.max.id",
-            "leader.imbalance.per.broker.percentage",
-            "controlled.shutdown.max.retries",
-            "controlled.shutdown.retry.backoff.ms",
-            "offsets.commit.required.acks",
-            "log.message.downconversion.enable",
-            "log.message.format.version",
-            "log.message.timestamp.difference.max.ms",
-        ]),
-        NewDefault("group.coordinator.rebalance.protocols", "classic,consumer"),
-        NewDefault("log.message.timestamp.after.max.ms", "3600000"), // KIP-1030
-    ]),
     broker: BrokerBehaviour { requires_exact_scram_nonce: true, ..V3_9.broker },
     client_defaults: ClientDefaults {
         linger: Duration::from_millis(5), // KIP-1030
@@ -606,9 +478,6 @@ pub const V4_1: &KafkaRelease = &KafkaRelease {
     name: "4.1",
     first_version: [4, 1, 0],
     real_version: [4, 1, 2],
-    config_changes: V4_0
-        .config_changes
-        .with(&[NewDefault("group.coordinator.rebalance.protocols", "classic,consumer,streams")]),
     kraft: Some(KRaftBehaviour {
         mechanisms: KRaftMechanisms {
             commit_propagation: CommitPropagation::Immediate, // KIP-1166
@@ -672,10 +541,6 @@ pub const V4_2: &KafkaRelease = &KafkaRelease {
         accepts_rejoin: true, // KAFKA-19233
         ..V4_1.coordinators
     },
-    config_changes: V4_1.config_changes.with(&[
-        AddedUnmodelled(&["controller.quorum.auto.join.", "max.decompressed.message."]),
-        AddedUnmodelledForTopics(&["max.decompressed.message.bytes"]),
-    ]),
     not_modelled: V4_1.not_modelled.with(&["share groups (KIP-932) and Streams groups (KIP-1071)"]),
     ..*V4_1
 };
@@ -701,15 +566,6 @@ pub const V4_3: &KafkaRelease = &KafkaRelease {
         skips_leaderless_markers: true,    // KAFKA-20734
         ..V4_2.coordinators
     },
-    config_changes: V4_2.config_changes.with(&[
-        Added(&["group.consumer.assignment.interval.ms"]),
-        AddedUnmodelled(&[
-            "controller.quorum.fetch.max.",
-            "controller.quorum.fetch.snapshot.",
-            "cordoned.log.dirs",
-            "follower.fetch.last.tiered.",
-        ]),
-    ]),
     ..*V4_2
 };
 
@@ -726,14 +582,6 @@ pub const V4_4: &KafkaRelease = &KafkaRelease {
         (Api::UnregisterController, 0),
         (Api::StreamsGroupHeartbeat, 1),
         (Api::StreamsGroupDescribe, 1),
-    ]),
-    config_changes: V4_3.config_changes.with(&[
-        AddedUnmodelled(&["errors.deadletterqueue.", "log.remote.copy.lag."]),
-        AddedUnmodelledForTopics(&[
-            "errors.deadletterqueue.group.enable",
-            "remote.copy.lag.bytes",
-            "remote.copy.lag.ms",
-        ]),
     ]),
     ..*V4_3
 };

@@ -379,11 +379,37 @@ fn review_upgrade(to: Version, cluster: &Cluster, tool: Tool, findings: &mut Fin
     } else if !cluster.is_kraft() {
         findings.notes.push("the ZooKeeper servers are not upgraded".to_owned());
     }
+    review_settings_of_target(from, to, cluster, findings);
     findings.notes.push(
-        "removed settings, plugins and support for old clients are not checked; read Kafka's \
-         upgrade notes"
+        "plugins and support for old clients are not checked; read Kafka's upgrade notes"
             .to_owned(),
     );
+}
+
+fn review_settings_of_target(
+    from: Version,
+    to: Version,
+    cluster: &Cluster,
+    findings: &mut Findings,
+) {
+    findings.blockers.extend(cluster.kafka_nodes().find_map(|node| {
+        let error = node.rejected_setting(Some(to))?;
+        Some(format!("{} would not start with Kafka {to}: {}", node.name, error.message))
+    }));
+
+    let mut removed = machine::SortedSet::new();
+    for node in cluster.kafka_nodes() {
+        let is_new =
+            |line: &&cluster::Property| node.settings_missing_in(from).all(|old| old != *line);
+        let written = node.settings_missing_in(to).filter(|line| line.origin.location().is_some());
+        removed.extend(written.filter(is_new).map(|line| format!("`{}`", line.key)));
+    }
+    if !removed.is_empty() {
+        let names = Vec::from_iter(removed).join(", ");
+        findings
+            .remarks
+            .push(format!("Kafka {to} has removed these settings, and ignores them: {names}"));
+    }
 }
 
 fn review_operator_version(from: Version, to: Version, cluster: &Cluster, findings: &mut Findings) {

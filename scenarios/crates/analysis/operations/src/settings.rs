@@ -81,8 +81,6 @@ const MSK_KEYS: &str = "allow.everyone.if.no.acl.found auto.create.topics.enable
     unclean.leader.election.enable zookeeper.connection.timeout.ms zookeeper.session.timeout.ms";
 
 const SEGMENT_BYTES: &str = "log.segment.bytes";
-/// The smallest `log.segment.bytes` with which Kafka 4 starts (KIP-1030).
-const SEGMENT_BYTES_MIN: i64 = 1 << 20;
 
 /// The settings that set the retention time, in order of precedence, with their units in ms.
 const RETENTION_KEYS: [(&str, i64); 3] = [
@@ -141,7 +139,11 @@ pub fn startup_error(lines: &[(String, String)], cluster: &Cluster) -> Option<St
         // A node that already fails to start does not do so because of the change.
         node.config(node.mechanisms()).ok()?;
         let simulated = lines.iter().filter(|(key, _)| is_simulated(key, node));
-        let error = apply(node, simulated).config(node.mechanisms()).err()?;
+        let version =
+            node.stated_version.unwrap_or(cluster::Version::exact(node.release.real_version));
+        let rejected = apply(&Broker { properties: Vec::new(), ..node.clone() }, lines)
+            .rejected_setting(Some(version));
+        let error = apply(node, simulated).config(node.mechanisms()).err().or(rejected)?;
         Some(format!("{} would not start: {}", node.name, error.message))
     })
 }
@@ -278,13 +280,6 @@ fn impossible_value(key: &str, value: &str, cluster: &Cluster) -> Option<String>
     if key.ends_with(".replication.factor") && number > brokers as i64 {
         let brokers = pluralize(brokers as u64, "broker", "brokers");
         return Some(format!("with {key}={number}, a topic cannot be created on {brokers}"));
-    }
-
-    if key == SEGMENT_BYTES && number < SEGMENT_BYTES_MIN {
-        let name = &cluster.brokers.iter().find(|node| is_kafka_4(node))?.name;
-        return Some(format!(
-            "{name} would not start: `{key}` must be at least {SEGMENT_BYTES_MIN}"
-        ));
     }
     None
 }

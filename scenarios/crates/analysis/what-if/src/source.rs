@@ -116,7 +116,10 @@ fn source_with(
         return Err(ScenarioError::in_file(file, message).with_help(help));
     }
 
-    let cluster = section.build_cluster(imported.clone()).ok_or_else(|| no_files(file))?;
+    let file = &file.clone();
+    base.cluster_section.ignore_settings_of(&options);
+    let cluster =
+        base.cluster_section.build_cluster(imported.clone()).ok_or_else(|| no_files(file))?;
     base.cluster_section.set_import_options(&cluster.import_options);
     let mut source = SourceCluster { cluster, imported, files, base };
     source.share_zones();
@@ -136,6 +139,26 @@ impl SourceCluster {
     /// can say if `model` only approximates it.
     pub fn request_kafka(&mut self, version: &str, model: &KafkaRelease) {
         self.base.source.request_kafka(version, model);
+        let mut findings = Vec::new();
+        for node in self.cluster.kafka_nodes() {
+            if let Some(error) = node.rejected_setting(version.parse().ok())
+                && let Some(location) =
+                    node.property(&error.key).and_then(|line| line.origin.location())
+            {
+                findings.push(cluster::Finding {
+                    rule: report::finding_code::FindingCode::InvalidListeners,
+                    severity: cluster::Severity::Error,
+                    location: location.clone(),
+                    message: format!(
+                        "{}: Kafka {version} does not start: {}",
+                        node.name, error.message
+                    ),
+                    help: "change the value".to_owned(),
+                    is_simulated: false,
+                });
+            }
+        }
+        self.cluster.findings.splice(0..0, findings);
     }
 
     /// The versions in the cluster definition that are simulated as other versions.

@@ -3,7 +3,9 @@
 use std::str::{FromStr, Split};
 use std::sync::Arc;
 
+use broker::config::definition::Scope;
 use bytes::Bytes;
+use cluster::unmodelled::limitation;
 use kafka_client::cluster_contents::{ClusterContents, FetchedBatch, Visibility};
 use kafka_client::event::{KafkaClientEvent, RequestFailure};
 use kafka_client::{ClientConfig, ClientKind, ConsumerConfig, GroupProtocol, ProducerConfig};
@@ -13,6 +15,7 @@ use kafka_wire::id::{Offset, ProducerIdAndEpoch, TopicPartition, TransactionResu
 use kafka_wire::record_batch::{Record, RecordBatchHeader, build_batch, decompress_records};
 use machine::{Duration, SortedMap};
 use scenario::application_secrets::expand_variables;
+use scenario::client_properties::is_withheld;
 
 /// The source code of the class `Clients`.
 pub const SOURCE: &str = include_str!("java/Clients.java");
@@ -36,7 +39,7 @@ pub fn start_line(client: &ClientConfig, bootstrap: &str) -> String {
 
 /// Describes the options of a producer or consumer that [`start_line`] cannot pass to Java.
 pub fn unsupported(client: &ClientConfig) -> Vec<String> {
-    let (producer, _) = parts_of(client);
+    let (producer, consumer) = parts_of(client);
     let version = producer.and_then(|producer| producer.transactions.as_ref()?.version);
     let has_version_2 = client.release.has_api(Api::EndTxn, END_TXN_WITH_VERSION_2);
     let options = [
@@ -47,7 +50,18 @@ pub fn unsupported(client: &ClientConfig) -> Vec<String> {
         (version == Some(1) && has_version_2, "`transaction-version = 1`"),
     ];
     let used = options.into_iter().filter(|(is_used, _)| *is_used);
-    used.map(|(_, option)| format!("{option} in client `{}`", client.id)).collect()
+    let mut used = Vec::from_iter(used.map(|(_, option)| option.to_owned()));
+    for (scope, written) in [
+        (Scope::Producer, producer.map(|producer| &producer.written_properties)),
+        (Scope::Consumer, consumer.map(|consumer| &consumer.written_properties)),
+    ] {
+        for (name, value) in written.into_iter().flatten() {
+            if is_withheld(name) && limitation(scope, name, value, client.release).is_some() {
+                used.push(format!("`{name}` (a `java` client can set it)"));
+            }
+        }
+    }
+    used.iter().map(|option| format!("{option} in client `{}`", client.id)).collect()
 }
 
 /// A consume-transform-produce client has both parts, and an admin tool has neither.
@@ -74,7 +88,8 @@ impl StartLine {
 
     /// Adds the properties that the scenario sets. A later pair overrides an earlier one.
     fn add_written(&mut self, client: &str, properties: &SortedMap<String, String>) {
-        for (name, value) in properties {
+        // The engine has rejected a withheld property, unless it has its default.
+        for (name, value) in properties.iter().filter(|(name, _)| !is_withheld(name)) {
             // The Apache engine has already rejected a variable that is not set.
             let value = expand_variables(value).unwrap_or_else(|_| value.clone());
             let pair = format!("{client}.{name}={value}");

@@ -8,6 +8,7 @@ use report::metrics::Metrics;
 use report::run::{Outage, Run};
 use report::run_data;
 use report::time::Micros;
+use report::verdict::Finding;
 use scenario::Scenario;
 use scenario::plan::{Plan, make_plan};
 
@@ -32,6 +33,8 @@ pub struct Case<'c> {
     cluster: &'c Cluster,
     engine: Engine,
     inputs: CaseInputs,
+    /// The findings that apply only on the model.
+    unmodelled: Vec<Finding>,
 }
 
 impl<'c> Case<'c> {
@@ -53,7 +56,8 @@ impl<'c> Case<'c> {
     pub fn of_plan(plan: Plan, cluster: &'c Cluster) -> Self {
         let inputs =
             CaseInputs { findings: cluster_files::findings(cluster), ..CaseInputs::default() };
-        Self { plan, cluster, engine: Engine::MODEL, inputs }
+        let unmodelled = cluster_files::unmodelled_settings(cluster);
+        Self { plan, cluster, engine: Engine::MODEL, inputs, unmodelled }
     }
 
     /// A scenario with an application or guests needs an engine with that code.
@@ -67,6 +71,7 @@ impl<'c> Case<'c> {
     #[must_use]
     pub fn ignoring_cluster_files(mut self) -> Self {
         self.inputs.findings.clear();
+        self.unmodelled.clear();
         self
     }
 
@@ -98,21 +103,21 @@ impl<'c> Case<'c> {
     /// Like [`Self::run_with`], but also returns the deployment and its history. The simulation has
     /// advanced past the end of the scenario for the final read-back.
     pub fn run_with_deployment(&self, observer: &mut RunObserver<'_>) -> (Run, Deployment) {
-        self.run_to_end(observer).finish(FinalReadBack::Run, self.inputs.clone())
+        self.run_to_end(observer).finish(FinalReadBack::Run, self.simulation_inputs())
     }
 
     /// Like [`Self::run_with_deployment`] without the final read-back, so that all nodes and their
     /// disks are returned as they are at the end of the scenario.
     pub fn run_for_final_state(&self, observer: &mut RunObserver<'_>) -> (Run, Deployment) {
-        self.run_to_end(observer).finish(FinalReadBack::Skip, self.inputs.clone())
+        self.run_to_end(observer).finish(FinalReadBack::Skip, self.simulation_inputs())
     }
 
     /// Starts all servers at time 0, and lets the caller advance the run.
     pub fn start(self, observer: RunObserver<'static>) -> InteractiveRun {
-        let processes = self.processes();
+        let (processes, inputs) = (self.processes(), self.simulation_inputs());
         let user_code = self.engine.user_code.as_deref();
         let runner = Runner::new(Arc::new(self.plan), self.cluster, observer, processes, user_code);
-        InteractiveRun::new(runner, self.inputs)
+        InteractiveRun::new(runner, inputs)
     }
 
     /// Starts a run whose nodes are real processes. The servers must have started by time 0.
@@ -168,6 +173,14 @@ impl<'c> Case<'c> {
             RunObserver { builds_recording: true, traffic, ..RunObserver::default() };
         let mut replayed = self.run_with(&mut observer);
         *run_data::recording_mut(run) = run_data::recording_mut(&mut replayed).take();
+    }
+
+    fn simulation_inputs(&self) -> CaseInputs {
+        let mut inputs = self.inputs.clone();
+        if self.engine.is_model() {
+            inputs.findings.extend_from_slice(&self.unmodelled);
+        }
+        inputs
     }
 
     fn processes(&self) -> Processes {

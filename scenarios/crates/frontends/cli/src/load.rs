@@ -503,6 +503,9 @@ pub struct ImportArgs {
     /// Number of brokers, if they all share one server.properties
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_000))]
     brokers: Option<u16>,
+    /// Let a result pass although the model lacks this setting. Can be repeated
+    #[arg(long, value_name = "NAME")]
+    ignore_setting: Vec<String>,
     #[command(flatten)]
     pub read: ReadArgs,
     /// Whether secrets in `env` are already masked.
@@ -517,6 +520,7 @@ impl ImportArgs {
             variables,
             only: self.only.clone(),
             brokers: self.brokers.map(usize::from),
+            ignored_settings: self.ignore_setting.iter().cloned().collect(),
             ..self.read.options()
         }
     }
@@ -539,6 +543,8 @@ impl ImportArgs {
         if let Some(count) = self.brokers {
             words.push(format!("--brokers {count}"));
         }
+        let ignored = self.ignore_setting.iter();
+        words.extend(ignored.map(|name| format!("--ignore-setting {}", quote(name))));
         words.extend(self.read.words());
         words
     }
@@ -588,7 +594,8 @@ pub fn load_scenario(
     imported: Option<&Cluster>,
     options: &ImportOptions,
 ) -> Result<LoadedScenario, CommandError> {
-    let scenario = scenario::parse_for(&read_text(name)?, name, imported)?;
+    let mut scenario = scenario::parse_for(&read_text(name)?, name, imported)?;
+    scenario.cluster_section.ignore_settings_of(options);
     let cluster = imported.map_or(TargetCluster::FromScenario, TargetCluster::from);
     let cluster = cluster.resolve_with(&scenario, options)?;
     let path = name.to_owned();

@@ -499,6 +499,7 @@ fn search_and_report(args: &TestArgs) -> Result<Exit, CommandError> {
 
     check_program_exists(&scenario)?;
     args.hosts.apply(&mut scenario)?;
+    scenario.cluster_section.ignore_settings_of(&args.import.options());
     if let Some(application) = &scenario.application {
         let help = "see docs/how-to/test-your-application.md";
         application::check_samples(application).map_err(|why| CommandError::usage(why, help))?;

@@ -1,9 +1,9 @@
-//! The documented Kafka and ZooKeeper settings, with their defaults and how fully each is
-//! simulated. The tables are in `keys/`. Tests compare them with the simulated servers.
+//! How fully each setting is simulated, and the defaults of ZooKeeper. The tables are in `keys/`.
+//! Tests compare them with the simulated servers.
 
 use std::sync::LazyLock;
 
-use kafka_wire::release::KafkaRelease;
+use machine::SortedMap;
 use report::inspect::Modelled;
 
 #[derive(Clone, Copy, Debug)]
@@ -11,11 +11,21 @@ pub struct ConfigKey {
     pub name: &'static str,
     /// Whether the setting affects the outcome of failures.
     pub affects_failures: bool,
-    /// The default value for each [`VersionGroup`]: older, then newer.
+    /// The default value for each [`VersionGroup`]; only for ZooKeeper.
     defaults: [DefaultValue; 2],
-    pub modelled: Modelled,
-    /// What is not simulated; empty if the setting is fully supported.
+    pub class: Class,
+    /// What is not simulated, or why that is irrelevant; empty if the setting is fully supported.
     pub limitation: &'static str,
+}
+
+/// What the model does with a setting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Class {
+    Modelled,
+    PartlyModelled,
+    /// Not modelled, and no verdict depends on it.
+    Irrelevant,
+    NotModelled,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,58 +42,82 @@ impl DefaultValue {
     }
 }
 
-/// Selects a column of defaults in the tables.
+/// Selects a column of defaults in the table of ZooKeeper.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VersionGroup {
-    /// Kafka 2.3, ZooKeeper 3.4.
+    /// ZooKeeper 3.4.
     Older,
-    /// Kafka 2.5, ZooKeeper 3.6.
+    /// ZooKeeper 3.6.
     Newer,
-}
-
-/// The names of the Kafka releases that have their own column of defaults in the settings table.
-const KAFKA_COLUMNS: [(&str, VersionGroup); 2] =
-    [("2.3", VersionGroup::Older), ("2.5", VersionGroup::Newer)];
-
-impl VersionGroup {
-    /// Returns `None` if the table has no column for this release.
-    pub fn of_kafka(release: &KafkaRelease) -> Option<Self> {
-        let column = KAFKA_COLUMNS.iter().find(|(name, _)| *name == release.name());
-        column.map(|(_, group)| *group)
-    }
 }
 
 impl ConfigKey {
     pub fn default_value(&self, version: VersionGroup) -> DefaultValue {
         self.defaults[version as usize]
     }
+
+    pub fn modelled(&self) -> Modelled {
+        match self.class {
+            Class::Modelled => Modelled::Fully,
+            Class::PartlyModelled => Modelled::Partly,
+            Class::Irrelevant | Class::NotModelled => Modelled::Not,
+        }
+    }
 }
 
+/// The rows for broker settings. A name that ends in a dot is a prefix.
 pub static KAFKA_KEYS: LazyLock<Vec<ConfigKey>> =
-    LazyLock::new(|| parse_table(include_str!("keys/kafka.txt")));
+    LazyLock::new(|| parse_table(include_str!("keys/kafka.txt"), false));
 
 /// The ZooKeeper settings, excluding `server.N` lines.
 pub static ZOOKEEPER_KEYS: LazyLock<Vec<ConfigKey>> =
-    LazyLock::new(|| parse_table(include_str!("keys/zookeeper.txt")));
+    LazyLock::new(|| parse_table(include_str!("keys/zookeeper.txt"), true));
 
-fn parse_table(table: &'static str) -> Vec<ConfigKey> {
-    table
-        .lines()
-        .filter(|line| !line.is_empty() && !line.starts_with('#'))
-        .map(|line| parse_key(line).unwrap_or_else(|| panic!("invalid table row: {line}")))
+/// The row that applies to a broker setting.
+pub fn kafka_key(name: &str) -> Option<&'static ConfigKey> {
+    static BY_NAME: LazyLock<SortedMap<&str, ConfigKey>> = LazyLock::new(|| by_name(&KAFKA_KEYS));
+    most_specific(&BY_NAME, name)
+}
+
+/// The row that applies to a producer or consumer property.
+pub fn client_key(name: &str) -> Option<&'static ConfigKey> {
+    static BY_NAME: LazyLock<SortedMap<&str, ConfigKey>> =
+        LazyLock::new(|| by_name(&parse_table(include_str!("keys/clients.txt"), false)));
+    most_specific(&BY_NAME, name)
+}
+
+fn by_name(keys: &[ConfigKey]) -> SortedMap<&'static str, ConfigKey> {
+    keys.iter().map(|key| (key.name, *key)).collect()
+}
+
+fn most_specific<'k>(
+    keys: &'k SortedMap<&'static str, ConfigKey>,
+    name: &str,
+) -> Option<&'k ConfigKey> {
+    let prefixes = name.rmatch_indices('.').map(|(dot, _)| &name[..=dot]);
+    std::iter::once(name).chain(prefixes).find_map(|name| keys.get(name))
+}
+
+fn parse_table(table: &'static str, has_defaults: bool) -> Vec<ConfigKey> {
+    let rows = table.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+    rows.map(|row| parse_key(row, has_defaults).unwrap_or_else(|| panic!("invalid row: {row}")))
         .collect()
 }
 
-/// Parses a table row: `[*]key older newer full|part|no LIMITATION`.
-fn parse_key(line: &'static str) -> Option<ConfigKey> {
-    let (name, rest) = line.split_once(char::is_whitespace)?;
-    let (older, rest) = rest.trim_start().split_once(char::is_whitespace)?;
-    let (newer, rest) = rest.trim_start().split_once(char::is_whitespace)?;
-    let (modelled, limitation) = rest.trim().split_once(' ').unwrap_or((rest.trim(), ""));
-    let modelled = match modelled {
-        "full" => Modelled::Fully,
-        "part" => Modelled::Partly,
-        "no" => Modelled::Not,
+/// Parses a table row: `[*]key [older newer] CLASS LIMITATION`.
+fn parse_key(mut rest: &'static str, has_defaults: bool) -> Option<ConfigKey> {
+    let mut next_word = || {
+        let word;
+        (word, rest) = rest.trim_start().split_once(' ').unwrap_or((rest.trim_start(), ""));
+        word
+    };
+    let name = next_word();
+    let (older, newer) = if has_defaults { (next_word(), next_word()) } else { ("-", "-") };
+    let class = match next_word() {
+        "full" => Class::Modelled,
+        "part" => Class::PartlyModelled,
+        "irrelevant" => Class::Irrelevant,
+        "no" => Class::NotModelled,
         _ => return None,
     };
     let newer = if newer == "=" { older } else { newer };
@@ -91,8 +125,8 @@ fn parse_key(line: &'static str) -> Option<ConfigKey> {
         name: name.trim_start_matches('*'),
         affects_failures: name.starts_with('*'),
         defaults: [older, newer].map(parse_default),
-        modelled,
-        limitation: limitation.trim(),
+        class,
+        limitation: rest.trim(),
     })
 }
 
@@ -107,16 +141,14 @@ fn parse_default(word: &'static str) -> DefaultValue {
 
 #[cfg(test)]
 mod tests {
-    use broker::config::{self as kafka, ConfigWarning, KafkaConfig};
+    use broker::config::definition::{ConfigType, Scope};
+    use broker::config::{self as kafka, KafkaConfig};
     use broker::mechanism::Mechanisms;
-    use kafka_wire::release::table;
+    use kafka_wire::release::KafkaRelease;
     use machine::SortedSet;
     use zookeeper::config::{ConfigErrorKind, ConfigWarningKind, QuorumPeerConfig, ZooCfgSyntax};
 
     use super::*;
-
-    const VERSIONS: [(&KafkaRelease, VersionGroup); 2] =
-        [(table::V2_3, VersionGroup::Older), (table::V2_5, VersionGroup::Newer)];
 
     #[test]
     fn keys_are_unique_and_have_a_limitation_unless_fully_modelled() {
@@ -124,7 +156,7 @@ mod tests {
             let names: SortedSet<_> = keys.iter().map(|key| key.name).collect();
             assert_eq!(names.len(), keys.len());
             for key in keys.iter() {
-                let is_full = key.modelled == Modelled::Fully;
+                let is_full = key.class == Class::Modelled;
                 assert_eq!(is_full, key.limitation.is_empty(), "{}", key.name);
             }
         }
@@ -136,71 +168,69 @@ mod tests {
         others.chain([(key, value)]).map(|(k, v)| (k.to_owned(), v.to_owned())).collect()
     }
 
-    fn broker(
-        release: &'static KafkaRelease,
-        key: &str,
-        value: &str,
-    ) -> Result<(KafkaConfig, Vec<ConfigWarning>), kafka::ConfigError> {
-        let required =
-            [("zookeeper.connect", "zk:2181"), ("broker.id", "7"), ("log.dirs", "/logs")];
-        KafkaConfig::from_properties(&with(&required, key, value), release, Mechanisms::of(release))
-    }
-
-    /// Whether the broker uses the setting. Returns `None` if the broker does not recognise it.
-    fn is_used(
-        release: &'static KafkaRelease,
-        version: VersionGroup,
-        key: &ConfigKey,
-    ) -> Option<bool> {
-        // For almost every setting, one of these values is valid and not the default.
-        let values = "17 true false 1 0.25 compact gzip LogAppendTime PLAINTEXT://:1 \
-                      A:SSL,PLAINTEXT:SSL SSL words";
-        let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
-        let values = if key.name == "replica.selector.class" { selector } else { values };
-        let mut others =
-            values.split(' ').filter(|value| !key.default_value(version).is_value(value));
-        // A broker that rejects all these values must be using the setting.
-        let Some((_, warnings)) = others.find_map(|value| broker(release, key.name, value).ok())
-        else {
-            return Some(true);
+    /// What a simulated broker makes of a setting, without the text that it keeps for clients.
+    fn broker(release: &'static KafkaRelease, key: &str, value: &str) -> Option<KafkaConfig> {
+        let required = if release.has_kraft() && !key.starts_with("zookeeper.") {
+            &[
+                ("process.roles", "broker,controller"),
+                ("node.id", "7"),
+                ("controller.quorum.voters", "7@a:2"),
+                ("controller.listener.names", "CONTROLLER"),
+                ("listeners", "PLAINTEXT://a:1,CONTROLLER://a:2"),
+            ][..]
+        } else {
+            &[("zookeeper.connect", "zk:2181"), ("broker.id", "7")]
         };
-        let about = warnings.iter().find_map(|warning| match warning {
-            ConfigWarning::UnknownKey(name) if name == key.name => Some(None),
-            ConfigWarning::NotModelled(name) if name == key.name => Some(Some(false)),
-            _ => None,
-        });
-        about.unwrap_or(Some(true))
+        let properties = with(required, key, value);
+        let (mut config, _) =
+            KafkaConfig::from_properties(&properties, release, Mechanisms::of(release)).ok()?;
+        config.originals.clear();
+        Some(config)
     }
 
+    /// For every setting and a value other than its default, the broker changes or refuses to
+    /// start, or the setting is irrelevant for a stated reason, or it prevents a PASS.
     #[test]
-    fn table_matches_the_settings_that_brokers_use() {
-        let names: SortedSet<_> = KAFKA_KEYS.iter().map(|key| key.name).collect();
-        for key in kafka::broker_keys_of(table::V2_5) {
-            assert!(names.contains(key), "{key} is read by brokers and not in the table");
-        }
-        for (release, version) in VERSIONS {
-            for key in KAFKA_KEYS.iter() {
-                let expected = match key.default_value(version) {
-                    DefaultValue::NoSuchKey if key.modelled != Modelled::Not => None,
-                    _ => Some(key.modelled != Modelled::Not),
+    fn every_setting_is_honoured_irrelevant_or_prevents_a_pass() {
+        let mut ignored = Vec::new();
+        for release in KafkaRelease::all() {
+            for name in Scope::Broker.names() {
+                let Some(definition) = Scope::Broker.definition(name, release.into()) else {
+                    continue;
                 };
-                assert_eq!(is_used(release, version, key), expected, "{} in {release:?}", key.name);
-                assert!(kafka::is_broker_key(key.name), "{}", key.name);
+                let values = match definition.config_type {
+                    ConfigType::Boolean => &["true", "false"][..],
+                    ConfigType::Double => &["0.25"],
+                    ConfigType::Short | ConfigType::Int | ConfigType::Long => &["17", "17000001"],
+                    _ => &["compact", "gzip", "LogAppendTime", "SSL", "consumer", "0.10.2", "a.B"],
+                };
+                let is_valid = |value: &&&str| {
+                    definition.default != Some(**value) && definition.check(name, value).is_ok()
+                };
+                let Some(value) = values.iter().rfind(is_valid) else { continue };
+                let plain = broker(release, name, definition.default.unwrap_or_default());
+                let is_honoured = plain.is_none() || broker(release, name, value) != plain;
+                let is_explained = kafka_key(name).is_some_and(|key| {
+                    matches!(key.class, Class::Irrelevant | Class::PartlyModelled)
+                });
+                let prevents_pass =
+                    crate::unmodelled::limitation(Scope::Broker, name, value, release).is_some();
+                if !(is_honoured || is_explained || prevents_pass) {
+                    ignored.push(format!("{name}={value} on {release}"));
+                }
             }
         }
+        assert!(ignored.is_empty(), "{ignored:#?}");
     }
 
     #[test]
-    fn table_matches_broker_defaults() {
-        for (release, version) in VERSIONS {
-            // Start with a setting that has no effect, so that all others have their defaults.
-            let (mut plain, _) = broker(release, "num.network.threads", "3").expect("it is valid");
-            for key in KAFKA_KEYS.iter().filter(|key| key.name != "broker.id") {
-                let DefaultValue::Value(value) = key.default_value(version) else { continue };
-                let (mut config, _) = broker(release, key.name, value)
-                    .unwrap_or_else(|error| panic!("{}={value}: {error}", key.name));
-                (plain.originals, config.originals) = Default::default();
-                assert_eq!(plain, config, "{} is {value} in {release:?}", key.name);
+    fn a_row_is_modelled_only_if_brokers_read_its_key() {
+        for key in KAFKA_KEYS.iter().filter(|key| kafka::is_listed_key(key.name)) {
+            let is_read = KafkaRelease::all()
+                .any(|release| kafka::is_modelled_key(key.name, release))
+                && !kafka::is_only_validated(key.name);
+            if key.class != Class::PartlyModelled {
+                assert_eq!(is_read, key.class == Class::Modelled, "{}", key.name);
             }
         }
     }
@@ -231,7 +261,7 @@ mod tests {
                 }),
                 Err(error) => error.kind == ConfigErrorKind::Refused,
             };
-            assert_eq!(is_used, key.modelled != Modelled::Not, "{}: {config:?}", key.name);
+            assert_eq!(is_used, key.modelled() != Modelled::Not, "{}: {config:?}", key.name);
         }
     }
 }

@@ -10,6 +10,7 @@ pub mod migration;
 mod model;
 mod nearest;
 mod platform;
+mod release_settings;
 pub mod secrets;
 pub mod setting_origins;
 pub mod shell;
@@ -17,6 +18,7 @@ mod size;
 mod startup_failure;
 pub mod text;
 mod unknown;
+pub mod unmodelled;
 mod values;
 mod versions;
 

@@ -91,6 +91,8 @@ pub struct ImportOptions {
     pub brokers: Option<usize>,
     /// Directories outside the project whose files the input may refer to.
     pub readable: Vec<PathBuf>,
+    /// The settings that the model lacks, and with which a result may pass nevertheless.
+    pub ignored_settings: SortedSet<String>,
     /// The scenario file that lists the files to import. `None` if the user has named them.
     pub listed_in: Option<PathBuf>,
 }

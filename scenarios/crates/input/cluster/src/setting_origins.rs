@@ -1,7 +1,8 @@
 //! Describes every cluster setting: its value on each node, its origin, and how fully the simulator
 //! supports it.
 
-use broker::config::{broker_key_default, broker_keys_of, has_broker_key, is_listed_key};
+use broker::config::definition::{ConfigType, Scope};
+use broker::config::{broker_keys_of, has_broker_key};
 use kafka_wire::release::KafkaRelease;
 use machine::SortedSet;
 use report::inspect::{IgnoredSetting, InspectedSetting, Modelled, SettingValue, SettingsGroup};
@@ -9,7 +10,7 @@ use report::origin::Origin;
 use zookeeper::config::{ConfigWarningKind, QuorumPeerConfig, ZooCfgSyntax};
 use zookeeper::release::ZooKeeperRelease;
 
-use crate::keys::{ConfigKey, DefaultValue, KAFKA_KEYS, VersionGroup, ZOOKEEPER_KEYS};
+use crate::keys::{ConfigKey, DefaultValue, KAFKA_KEYS, VersionGroup, ZOOKEEPER_KEYS, kafka_key};
 use crate::model::{CLUSTER_ID, Cluster, MYID, Property};
 use crate::secrets::{MASK, is_harmless};
 use crate::unknown::Fact;
@@ -79,32 +80,12 @@ impl Software {
         }
     }
 
-    fn version_group(self) -> VersionGroup {
-        match self {
-            Self::ZooKeeper(_, ZooCfgSyntax::V3_4) => VersionGroup::Older,
-            Self::ZooKeeper(_, ZooCfgSyntax::V3_5) => VersionGroup::Newer,
-            Self::Kafka(release) | Self::KRaft(release) => {
-                VersionGroup::of_kafka(release).unwrap_or(VersionGroup::Newer)
-            }
-        }
-    }
-
     /// The display name, such as `Kafka 2.5`.
     fn name(self) -> String {
         match self {
             Self::ZooKeeper(release, _) => format!("ZooKeeper {release}"),
             Self::Kafka(release) | Self::KRaft(release) => format!("Kafka {release}"),
         }
-    }
-
-    /// The Kafka release, if the settings table has no column for it.
-    fn later_release(self) -> Option<&'static KafkaRelease> {
-        let (Self::Kafka(release) | Self::KRaft(release)) = self else { return None };
-        if VersionGroup::of_kafka(release).is_some() { None } else { Some(release) }
-    }
-
-    fn has_known_default(self, name: &str) -> bool {
-        self.later_release().is_none_or(|release| broker_keys_of(release).any(|key| key == name))
     }
 
     /// Whether the key is a ZooKeeper-mode setting on a KRaft node, or vice versa.
@@ -126,19 +107,16 @@ impl Software {
     /// The documented key and its default; `None` if this version does not have it.
     fn key(self, name: &str) -> Option<(&'static ConfigKey, DefaultValue)> {
         let key = self.keys().iter().find(|key| key.name == name)?;
-        if let Some(release) = self.later_release() {
-            if !has_broker_key(name, release) || self.is_of_other_mode(name) {
-                return None;
+        let default = match self {
+            Self::ZooKeeper(_, ZooCfgSyntax::V3_4) => key.default_value(VersionGroup::Older),
+            Self::ZooKeeper(_, ZooCfgSyntax::V3_5) => key.default_value(VersionGroup::Newer),
+            Self::Kafka(_) | Self::KRaft(_) if self.is_of_other_mode(name) => return None,
+            Self::Kafka(release) | Self::KRaft(release) => {
+                let default = Scope::Broker.definition(name, release.into())?.default;
+                default.map_or(DefaultValue::Null, DefaultValue::Value)
             }
-            if self.has_known_default(name) {
-                let default = broker_key_default(name, release);
-                return Some((key, default.map_or(DefaultValue::Null, DefaultValue::Value)));
-            }
-        }
-        match key.default_value(self.version_group()) {
-            DefaultValue::NoSuchKey => None,
-            default => Some((key, default)),
-        }
+        };
+        (default != DefaultValue::NoSuchKey).then_some((key, default))
     }
 
     /// How fully an undocumented key is simulated, based on the node's configuration warnings.
@@ -167,7 +145,8 @@ impl Software {
                 let (modelled, limitation) = if !has_broker_key(key, release) {
                     (Modelled::Ignored, "not a Kafka setting; a plug-in may read it")
                 } else if broker_keys_of(release).all(|known| known != key) {
-                    (Modelled::Not, "valid Kafka setting, but not modelled")
+                    let row = kafka_key(key).map(|row| row.limitation);
+                    (Modelled::Not, row.unwrap_or("valid Kafka setting, but not modelled"))
                 } else if self.is_of_other_mode(key) {
                     (Modelled::Not, "does not apply in this node's mode (ZooKeeper or KRaft)")
                 } else {
@@ -225,7 +204,7 @@ fn settings_group(nodes: &[NodeSettings<'_>]) -> SettingsGroup {
     let has_id = names.iter().any(|name| id_keys.contains(name));
     for ConfigKey { name, .. } in software.keys() {
         let is_set = names.contains(name) || (has_id && id_keys.contains(name));
-        if !is_set && software.key(name).is_some() && software.has_known_default(name) {
+        if !is_set && software.key(name).is_some() {
             settings.push(describe_setting(nodes, name));
         }
     }
@@ -240,12 +219,20 @@ fn is_unknown(nodes: &[NodeSettings<'_>], name: &str, modelled: Modelled) -> boo
     match (modelled, nodes[0].software) {
         (Modelled::Ignored, _) => true,
         (Modelled::Not, Software::Kafka(_) | Software::KRaft(_)) => {
-            !is_listed_key(name)
+            !has_no_secret(name)
                 && !is_harmless(name)
                 && !lines.all(|line| is_number_or_bool(line.value.trim()))
         }
         _ => false,
     }
+}
+
+/// Whether Kafka defines a broker setting, and it is no password and is not about security.
+fn has_no_secret(name: &str) -> bool {
+    let latest = KafkaRelease::LATEST.into();
+    let definition = Scope::Broker.setting(name).map(|setting| setting.nearest(latest));
+    definition.is_some_and(|definition| definition.config_type != ConfigType::Password)
+        && !name.split('.').any(|word| matches!(word, "sasl" | "ssl"))
 }
 
 fn is_number_or_bool(text: &str) -> bool {
@@ -294,7 +281,7 @@ fn describe_setting(nodes: &[NodeSettings<'_>], name: &str) -> InspectedSetting 
 
     let lines: Vec<&Property> = nodes.iter().filter_map(|node| node.lines(name).next()).collect();
     let (modelled, limitation) = match key {
-        Some((key, _)) => (key.modelled, key.limitation.to_owned()),
+        Some((key, _)) => (key.modelled(), key.limitation.to_owned()),
         None => {
             let value = lines.first().map_or("", |line| line.value.trim());
             software.modelled_if_undocumented(name, value)

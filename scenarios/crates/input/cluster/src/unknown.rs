@@ -42,6 +42,8 @@ pub enum Fact {
     Sizes,
     /// The settings of the user's producers or consumers.
     Clients,
+    /// The effect of a setting that the model lacks. A run on Apache's code establishes it.
+    Unmodelled(String),
 }
 
 /// A fact that the input does not establish.

@@ -84,6 +84,7 @@ impl Scenario {
                     || application.topics().any(|own| topic.name == own)
             });
         }
+        crate::check::unmodelled::review_steps_and_clients(self, &mut cluster);
         Some(cluster)
     }
 

@@ -67,6 +67,7 @@ pub fn digest(scenario: &Scenario, cluster: &Cluster) -> String {
         },
         ..unsaved(scenario.clone())
     };
+    essence.cluster_section.ignored_settings.clear();
     // The contents of the cluster's files count, and not their names.
     if let ServerSource::Files(names) = &mut essence.cluster_section.source {
         names.clear();
@@ -151,6 +152,7 @@ pub fn standalone(original: &Scenario, cluster: &Cluster, imported: &[PathBuf]) 
 /// absolute path and includes their import options. The seed and fingerprint are removed.
 pub fn portable(original: &Scenario, cluster: &Cluster, imported: &[PathBuf]) -> Scenario {
     let mut scenario = unsaved(original.clone());
+    scenario.cluster_section.ignore_settings_of(&cluster.import_options);
     let declared = cluster_files(&original.cluster_section, &original.source.file);
     let files = if imported.is_empty() { declared.as_slice() } else { imported };
     if !files.is_empty() {

@@ -170,6 +170,7 @@ pub fn import_options(scenario: &Scenario, given: &ImportOptions) -> ImportOptio
         only: given.only.as_ref().or(section.only.as_deref()).cloned(),
         brokers: given.brokers.or(section.assumed_brokers),
         readable: given.readable.clone(),
+        ignored_settings: given.ignored_settings.clone(),
         listed_in,
     }
 }

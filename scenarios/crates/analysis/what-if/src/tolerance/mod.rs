@@ -517,8 +517,10 @@ impl<'a> ToleranceAnalyzer<'a> {
         let mut texts = Vec::new();
         let mut has_setting = false;
         for unknown in cluster.unknowns_for(&scope) {
-            has_setting |=
-                matches!(unknown.fact, Fact::Settings | Fact::Setting(_) | Fact::Topic(_));
+            has_setting |= matches!(
+                unknown.fact,
+                Fact::Settings | Fact::Setting(_) | Fact::Topic(_) | Fact::Unmodelled(_)
+            );
             let can_name_topic = unknown.fact == Fact::Topics && !self.options.losses.is_empty();
             let alternative = if can_name_topic { ", or test one `--topic`" } else { "" };
             texts.push(format!("{unknown}{alternative}"));

@@ -217,6 +217,7 @@ impl InvariantHarness {
             request_timeout: Duration::ZERO,
             delivery_timeout: Duration::ZERO,
             buffer_bytes: 0,
+            request_bytes_max: 1 << 20,
             block_max: None,
             metadata_age_max: Duration::ZERO,
         };

@@ -36,3 +36,11 @@ pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
     }
     findings
 }
+
+/// A run on the model cannot pass with a setting that the model lacks.
+pub(crate) fn unmodelled_settings(cluster: &Cluster) -> Vec<Finding> {
+    let unmodelled = cluster.unknowns.iter().filter(|it| matches!(it.fact, Fact::Unmodelled(_)));
+    let reasons =
+        unmodelled.map(|unknown| InconclusiveKind::NotSimulated.with(unknown.to_string()));
+    reasons.map(Finding::Inconclusive).collect()
+}

@@ -229,6 +229,9 @@ fn read_config(importer: &mut Importer<'_>, broker: &mut ImportedBroker) -> Opti
 
 fn parse_config(node: &ImportedBroker) -> Result<KafkaConfig, ConfigError> {
     let (config, _) = node.broker.config(Mechanisms::of(node.broker.release))?;
+    if let Some(error) = node.broker.rejected_setting(node.version.stated()) {
+        return Err(error);
+    }
     security::check_sasl_mechanism(node, &config)?;
     Ok(config)
 }

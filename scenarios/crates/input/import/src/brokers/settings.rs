@@ -1,8 +1,7 @@
 //! Checks for unknown settings, settings that must be unique per broker, and settings that require
 //! more brokers than the cluster has. Also collects the topics that start scripts create.
 
-use broker::config::{KafkaConfig, is_broker_key};
-use cluster::keys::KAFKA_KEYS;
+use broker::config::{KafkaConfig, is_broker_key, listed_keys};
 use cluster::{Topic, misspelt_key};
 use machine::SortedSet;
 use report::finding_code::FindingCode;
@@ -26,6 +25,7 @@ pub(super) fn check_settings(
 ) {
     for broker in brokers {
         check_keys(importer, broker);
+        check_release_has_keys(importer, broker);
     }
     let all_start = all.nodes().count() == brokers.len();
     for node in all.nodes() {
@@ -128,6 +128,20 @@ fn check_keys(importer: &mut Importer<'_>, node: &ImportedBroker) {
     }
 }
 
+/// K18: reports the settings that only other releases have.
+fn check_release_has_keys(importer: &mut Importer<'_>, node: &ImportedBroker) {
+    let Some(version) = node.version.stated() else { return };
+    for line in node.broker.settings_missing_in(version) {
+        // A leftover connect string has its own finding.
+        if let Some(location) = line.origin.location().filter(|_| line.key != "zookeeper.connect") {
+            let release = version.without_patch();
+            let message = format!("Kafka {release} has no setting `{}`, and ignores it", line.key);
+            let code = FindingCode::MisspeltSetting;
+            importer.report(Warning, code, location, node.name(), message, "remove it");
+        }
+    }
+}
+
 /// The setting that an unknown key was probably meant to be. Returns `None` if the key may be
 /// intentional, because brokers silently accept unknown keys.
 fn meant_key(key: &str) -> Option<&'static str> {
@@ -139,7 +153,7 @@ fn meant_key(key: &str) -> Option<&'static str> {
         "replication.factor" => "default.replication.factor",
         "partitions" => "num.partitions",
         "max.message.bytes" => "message.max.bytes",
-        _ => return misspelt_key(key, KAFKA_KEYS.iter().map(|key| key.name)),
+        _ => return misspelt_key(key, listed_keys()),
     })
 }
 

@@ -7,4 +7,5 @@ pub(crate) mod names;
 pub(crate) mod references;
 pub(crate) mod step_times;
 pub(crate) mod time_checks;
+pub(crate) mod unmodelled;
 pub(crate) mod validation;

@@ -2,6 +2,7 @@
 //!
 //! Omitted settings have the defaults of the real ZooKeeper and Kafka clients.
 
+use broker::config::definition::Scope;
 use broker::topic_names::TRANSACTION_STATE;
 use kafka_client::{
     ConsumerConfig, GroupMembershipConfig, GroupProtocol, ProducerConfig, TransactionConfig,
@@ -194,6 +195,7 @@ pub const PRODUCER_PROPERTIES: &[ClientProperty] = &[
     IN_FLIGHT,
     BATCH_SIZE,
     BUFFER_MEMORY,
+    MAX_REQUEST_SIZE,
     MAX_BLOCK,
     METADATA_MAX_AGE,
 ];
@@ -256,6 +258,12 @@ pub const BUFFER_MEMORY: ClientProperty = ClientProperty {
     key: "buffer-memory",
     values: PropertyValues::Number(limits::POSITIVE),
     description: "`send` blocks while this many bytes are buffered (default: 32 MiB)",
+};
+pub const MAX_REQUEST_SIZE: ClientProperty = ClientProperty {
+    name: "max.request.size",
+    key: "max-request-size",
+    values: PropertyValues::Number(0..=i32::MAX as u64),
+    description: "`send` rejects a record that is larger with its overhead (default: 1 MiB)",
 };
 pub const MAX_BLOCK: ClientProperty = ClientProperty {
     name: "max.block.ms",
@@ -340,6 +348,10 @@ impl ProducerWorkload {
         let topic = topic.to_owned();
         Self { topic, every: INTERVAL, records: 1, bytes: RECORD_BYTES, ..Self::default() }
     }
+    pub(crate) fn request_bytes_max(&self) -> u32 {
+        self.properties.number(&MAX_REQUEST_SIZE).unwrap_or(1024 * 1024)
+    }
+
     /// The producer configuration, with the defaults of this Kafka release.
     pub fn config(&self, release: &'static KafkaRelease) -> ProducerConfig {
         let defaults = &release.client_defaults;
@@ -377,6 +389,7 @@ impl ProducerWorkload {
                 .time(&DELIVERY_TIMEOUT)
                 .unwrap_or(DEFAULT_DELIVERY_TIMEOUT),
             buffer_bytes: self.properties.number(&BUFFER_MEMORY).unwrap_or(32 * 1024 * 1024),
+            request_bytes_max: self.request_bytes_max(),
             block_max: self.properties.time(&MAX_BLOCK),
             metadata_age_max: self
                 .properties
@@ -479,16 +492,18 @@ impl ClientWorkload {
         }
     }
 
-    /// The names of the properties that only the real Java client uses.
-    pub(crate) fn properties_not_simulated(&self) -> Vec<&str> {
+    /// The properties that the model does not read, with their values.
+    pub(crate) fn properties_not_simulated(&self) -> Vec<(Scope, &str, &str)> {
         let mut properties = Vec::new();
         if let Some(produce) = self.producer() {
-            properties.extend(produce.properties.other_than(PRODUCER_PROPERTIES));
+            let others = produce.properties.other_than(PRODUCER_PROPERTIES);
+            properties.extend(others.map(|(name, value)| (Scope::Producer, name, value)));
         }
         if let Self::Consume(consume) = self {
-            properties.extend(consume.properties.other_than(CONSUMER_PROPERTIES));
+            let others = consume.properties.other_than(CONSUMER_PROPERTIES);
+            properties.extend(others.map(|(name, value)| (Scope::Consumer, name, value)));
         }
-        properties.into_iter().map(|(name, _)| name).collect()
+        properties
     }
 
     /// The group of a consumer.

@@ -2,6 +2,7 @@
 //! simulated property is translated to the equivalent key of the scenario language before the
 //! client is parsed.
 
+use broker::config::definition::Scope;
 use machine::SortedSet;
 use report::diagnostic_code::ScenarioCode::{
     ExclusiveKeys, InvalidClient, UnknownKey, UnsupportedVersion, WrongType,
@@ -12,7 +13,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::clients::client::{CONSUMER_PROPERTIES, PRODUCER_PROPERTIES};
-use crate::clients::properties::{ClientProperties, ClientProperty, PLUG_IN_PROPERTIES};
+use crate::clients::properties::{ClientProperties, ClientProperty, PLUG_IN_PROPERTIES, WITHHELD};
 use crate::cluster::topic::is_other_setting;
 use crate::syntax::file_context::{FileContext, Located, Span};
 use crate::syntax::limits;
@@ -23,9 +24,8 @@ pub(crate) struct PropertyNames {
     simulated: &'static [ClientProperty],
     /// The properties that define the workload and have a field in it, each with its key.
     of_workload: &'static [(&'static str, &'static str)],
-    /// The further properties that the Java client receives, besides [`JAVA_COMMON`]. A name may
-    /// also be in `simulated`, which takes precedence.
-    of_java: &'static str,
+    /// Selects the properties that the Java client has.
+    scope: Scope,
 }
 
 pub(crate) const PRODUCER: &PropertyNames = &PropertyNames {
@@ -36,9 +36,7 @@ pub(crate) const PRODUCER: &PropertyNames = &PropertyNames {
         ("transaction.timeout.ms", "transaction-timeout"),
         ("transactional.id", "transactional-id"),
     ],
-    of_java: "
-        compression.gzip.level compression.lz4.level compression.type compression.zstd.level
-        max.request.size metadata.max.idle.ms transaction.two.phase.commit.enable",
+    scope: Scope::Producer,
 };
 
 pub(crate) const CONSUMER: &PropertyNames = &PropertyNames {
@@ -53,19 +51,8 @@ pub(crate) const CONSUMER: &PropertyNames = &PropertyNames {
         ("isolation.level", "isolation-level"),
         ("partition.assignment.strategy", "assignor"),
     ],
-    of_java: "
-        allow.auto.create.topics check.crcs default.api.timeout.ms exclude.internal.topics
-        fetch.max.bytes fetch.min.bytes max.partition.fetch.bytes retry.backoff.ms",
+    scope: Scope::Consumer,
 };
-
-/// The properties that both Java clients receive, whether or not the model simulates them.
-const JAVA_COMMON: &str = "
-    auto.include.jmx.reporter client.dns.lookup client.id connections.max.idle.ms
-    enable.metrics.push interceptor.classes metric.reporters
-    metadata.recovery.rebootstrap.trigger.ms metadata.recovery.strategy metrics.num.samples
-    metrics.recording.level metrics.sample.window.ms receive.buffer.bytes reconnect.backoff.max.ms
-    reconnect.backoff.ms retry.backoff.max.ms send.buffer.bytes
-    socket.connection.setup.timeout.max.ms socket.connection.setup.timeout.ms";
 
 /// librdkafka's names for producer properties, each with the name that the Java client uses.
 const PRODUCER_ALIASES: [(&str, &str); 5] = [
@@ -90,10 +77,14 @@ impl PropertyNames {
         self.keys().find(|(known, _)| *known == name).map(|(_, key)| key)
     }
 
-    /// Every property that the Java client receives.
+    /// Every property that is kept, for the model or the Java client, or to prevent a pass.
     fn all(&self) -> impl Iterator<Item = &'static str> {
-        let only_java = self.of_java.split_whitespace().chain(JAVA_COMMON.split_whitespace());
-        self.keys().map(|(name, _)| name).chain(only_java)
+        let of_java = self.scope.names().filter(|name| !is_irrelevant(name));
+        let is_of_java = |name: &&str| {
+            [Scope::Producer, Scope::Consumer].iter().any(|scope| scope.setting(name).is_some())
+        };
+        let of_librdkafka = WITHHELD.split_whitespace().filter(move |name| !is_of_java(name));
+        self.keys().map(|(name, _)| name).chain(of_java).chain(of_librdkafka)
     }
 
     fn contains(&self, name: &str) -> bool {
@@ -120,28 +111,20 @@ impl PropertyNames {
     }
 }
 
-/// The properties that no engine uses. Their values are not kept, because they may be secrets.
+/// The properties that cannot change a verdict, and that no engine uses. Their values are not kept,
+/// because they may be secrets.
 ///
-/// The first group concerns security or another cluster, or is decided by the workload. Only
-/// librdkafka has the second.
+/// The first group concerns security, another cluster or the format of records. Only librdkafka has
+/// the second.
 const IGNORED: &str = "
-    bootstrap.servers config.providers enable.auto.commit key.deserializer key.serializer
-    partitioner.adaptive.partitioning.enable partitioner.availability.timeout.ms partitioner.class
-    partitioner.ignore.keys security.protocol security.providers value.deserializer value.serializer
+    bootstrap.servers config.providers key.deserializer key.serializer security.protocol
+    security.providers value.deserializer value.serializer
 
-    api.version.request batch.num.messages broker.address.family broker.address.ttl client.rack
-    compression.codec compression.level coordinator.query.interval.ms debug enable.auto.offset.store
-    enable.gapless.guarantee enable.partition.eof enable.ssl.certificate.verification
-    fetch.error.backoff.ms fetch.message.max.bytes fetch.queue.backoff.ms fetch.wait.max.ms
-    log.connection.close log_level max.in.flight message.max.bytes message.send.max.retries
-    message.timeout.ms metadata.broker.list partitioner queue.buffering.max.kbytes
-    queue.buffering.max.messages queue.buffering.max.ms queued.max.messages.kbytes
-    queued.min.messages receive.message.max.bytes request.required.acks socket.keepalive.enable
-    socket.max.fails socket.nagle.disable socket.receive.buffer.bytes socket.send.buffer.bytes
-    socket.timeout.ms statistics.interval.ms sticky.partitioning.linger.ms
-    topic.metadata.propagation.max.ms topic.metadata.refresh.fast.interval.ms
-    topic.metadata.refresh.interval.ms topic.metadata.refresh.sparse delivery.report.only.error
-    produce.offset.report queuing.strategy";
+    api.version.request broker.address.family broker.address.ttl compression.codec compression.level
+    debug delivery.report.only.error enable.partition.eof enable.ssl.certificate.verification
+    log.connection.close log_level metadata.broker.list produce.offset.report
+    socket.keepalive.enable socket.nagle.disable socket.receive.buffer.bytes
+    socket.send.buffer.bytes statistics.interval.ms";
 
 /// Prefixes of further ignored properties: security, and the Schema Registry and Spring
 /// serializers.
@@ -163,7 +146,12 @@ fn is_ignored(name: &str) -> bool {
     // A real producer only warns about a consumer property, and vice versa.
     PRODUCER.contains(name)
         || CONSUMER.contains(name)
-        || IGNORED.split_whitespace().any(|ignored| ignored == name)
+        || PRODUCER.key_of(name).is_some()
+        || is_irrelevant(name)
+}
+
+fn is_irrelevant(name: &str) -> bool {
+    IGNORED.split_whitespace().any(|ignored| ignored == name)
         || IGNORED_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
@@ -302,13 +290,15 @@ fn check_assignor_property(table: &DeTable<'_>, names: &[(String, Span)], cx: &F
     }
 }
 
-/// Each of these properties takes a number or a line of text. The Java client checks the rest.
+/// Checks a value that the model does not read.
 fn check_java_value(name: &str, value: &Located<String>, cx: &FileContext) {
-    let is_number = [".ms", ".bytes", ".size"].iter().any(|unit| name.ends_with(unit));
-    if is_number && value.parse::<i64>().is_err() {
-        cx.error(WrongType, &value.span, format!("`{name}` must be an integer"));
-    } else if value.contains(char::is_control) {
+    let setting = [Scope::Producer, Scope::Consumer].iter().find_map(|scope| scope.setting(name));
+    if value.contains(char::is_control) {
         cx.error(WrongType, &value.span, format!("`{name}` must not contain control characters"));
+    } else if let Some(Err(message)) =
+        setting.map(|setting| setting.check_in_any_release(name, value))
+    {
+        cx.error(WrongType, &value.span, message);
     }
 }
 

@@ -16,6 +16,25 @@ use crate::syntax::table_writer::{Table, Value};
 /// The properties that name plug-ins, which may have properties of their own.
 pub const PLUG_IN_PROPERTIES: [&str; 2] = ["interceptor.classes", "metric.reporters"];
 
+/// The properties that would change a client's behaviour, but that no engine applies. The workload
+/// decides the first group, and only librdkafka has the second.
+pub(crate) const WITHHELD: &str = "
+    enable.auto.commit partitioner.adaptive.partitioning.enable partitioner.availability.timeout.ms
+    partitioner.class partitioner.ignore.keys
+
+    batch.num.messages coordinator.query.interval.ms enable.auto.offset.store
+    enable.gapless.guarantee fetch.error.backoff.ms fetch.message.max.bytes fetch.queue.backoff.ms
+    fetch.wait.max.ms message.max.bytes partitioner queue.buffering.max.kbytes
+    queue.buffering.max.messages queued.max.messages.kbytes queued.min.messages queuing.strategy
+    receive.message.max.bytes socket.max.fails socket.timeout.ms sticky.partitioning.linger.ms
+    topic.metadata.propagation.max.ms topic.metadata.refresh.fast.interval.ms
+    topic.metadata.refresh.interval.ms topic.metadata.refresh.sparse";
+
+/// Whether no engine applies this property, although it would change the client's behaviour.
+pub fn is_withheld(name: &str) -> bool {
+    WITHHELD.split_whitespace().any(|withheld| withheld == name)
+}
+
 /// A client property that the model simulates. The declarations are in [`crate::clients::client`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientProperty {

@@ -94,6 +94,8 @@ pub struct ClusterSection {
     pub left_out: Vec<Located<String>>,
     /// Whether the topics in the imported files are ignored.
     pub has_only_own_topics: bool,
+    /// `ignore-settings`: settings that the model lacks, and with which a run may pass.
+    pub ignored_settings: Vec<Located<String>>,
 }
 
 /// The keys of `[cluster]` that override the speeds, sizes and timings of the cluster's hardware.
@@ -229,6 +231,15 @@ impl ClusterSection {
         self.variables = variables.into_iter().map(|(name, value)| (name, value.into())).collect();
         self.only = only.map(Located::from);
         self.assumed_brokers = brokers;
+    }
+
+    /// Adds the settings that the options ignore to `ignore-settings`.
+    pub fn ignore_settings_of(&mut self, options: &ImportOptions) {
+        for name in options.ignored_settings.iter().cloned().map(Located::from) {
+            if !self.ignored_settings.contains(&name) {
+                self.ignored_settings.push(name);
+            }
+        }
     }
 
     /// `zookeeper-config`, `kafka-config` and `controller-config`.
@@ -376,6 +387,9 @@ impl ClusterSection {
             cluster.topics.push(topic.value.clone());
         }
         self.supply_facts(&mut cluster);
+        let ignored = self.ignored_settings.iter().map(|name| name.value.clone());
+        cluster.import_options.ignored_settings.extend(ignored);
+        cluster.review_settings();
         Some(cluster)
     }
 
@@ -641,6 +655,12 @@ fn keys(section: &mut ClusterSection, keys: &mut Keys<'_, '_>) {
         .located_texts(&mut section.left_out);
     keys.key("only-these-topics", "Ignore the topics in the imported files")
         .flag(&mut section.has_only_own_topics);
+    keys.key(
+        "ignore-settings",
+        "Settings of servers, topics or clients that the model lacks, and with which a run may \
+         pass nevertheless",
+    )
+    .located_texts(&mut section.ignored_settings);
 }
 
 fn import_keys(section: &mut ClusterSection, keys: &mut Keys<'_, '_>) {

@@ -9,6 +9,7 @@ use report::not_simulated::NotSimulated;
 
 use super::LintContext;
 use crate::clients::client::ClientEntry;
+use crate::clients::properties::is_withheld;
 use crate::cluster::topic::SettingsOf;
 use crate::cluster::{versions, zoo_cfg};
 use crate::expression::selector::is_zone;
@@ -23,13 +24,6 @@ const THROTTLED_RATES: [&str; 2] =
 const THROTTLED_REPLICAS: [&str; 2] =
     ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
 const TIMESTAMP_TYPE: &str = "log.message.timestamp.type";
-/// The broker settings that limit record timestamps. The topic configs have the same names without
-/// `log.`.
-const TIMESTAMP_LIMITS: [&str; 3] = [
-    "log.message.timestamp.after.max.ms",
-    "log.message.timestamp.before.max.ms",
-    "log.message.timestamp.difference.max.ms",
-];
 /// Limits that can make real brokers reject or block clients. They are reported wherever they are
 /// set.
 const IGNORED_LIMITS: [&str; 5] = [
@@ -52,7 +46,6 @@ pub(super) fn find(lint: &LintContext<'_>) -> Vec<Located<NotSimulated>> {
         throttles(lint),
         quotas(lint),
         log_append_time(lint),
-        timestamp_limits(lint),
         adaptive_partitioning(lint),
         jvm_fault(lint),
         other_features(lint),
@@ -222,14 +215,8 @@ fn ignored_settings(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let broker = lint.cluster.brokers.first()?;
     let (_, warnings) = broker.config(Mechanisms::of(broker.release)).ok()?;
     // These are reported with their own explanations, or are among the keys already.
-    let covered = [
-        &THROTTLED_RATES[..],
-        &TIMESTAMP_LIMITS,
-        &DEFAULT_QUOTAS,
-        &[TIMESTAMP_TYPE],
-        &IGNORED_LIMITS,
-    ]
-    .concat();
+    let covered =
+        [&THROTTLED_RATES[..], &DEFAULT_QUOTAS, &[TIMESTAMP_TYPE], &IGNORED_LIMITS].concat();
     let mut keys = IGNORED_LIMITS.to_vec();
     for warning in &warnings {
         if let ConfigWarning::NotModelled(key) = warning
@@ -252,7 +239,10 @@ fn client_properties(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
     let mut names = SortedSet::new();
     let mut first_span = None;
     for client in &lint.scenario.clients {
-        for name in client.work.properties_not_simulated() {
+        for (_, name, _) in client.work.properties_not_simulated() {
+            if is_withheld(name) {
+                continue;
+            }
             names.insert(name.to_owned());
             let written = lint.scenario.source.mentions.get(name).and_then(|spans| spans.first());
             first_span.get_or_insert_with(|| written.unwrap_or(&client.id.span).clone());
@@ -374,14 +364,6 @@ fn log_append_time(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
         lint,
     )?;
     Some(Located { value: NotSimulated::LogAppendTime { settings }, span })
-}
-
-fn timestamp_limits(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
-    let is_limit = |value: &str| value.trim().parse().is_ok_and(|ms: i64| ms < i64::MAX);
-    let topic_keys = TIMESTAMP_LIMITS.map(|key| key.trim_start_matches("log."));
-    let Located { value: settings, span } =
-        find_settings(&TIMESTAMP_LIMITS, &topic_keys, is_limit, lint)?;
-    Some(Located { value: NotSimulated::TimestampLimits { settings }, span })
 }
 
 fn quotas(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {

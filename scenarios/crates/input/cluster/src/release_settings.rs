@@ -1,0 +1,48 @@
+//! Compares a node's settings with those of a real Kafka release, which may be stricter than the
+//! simulated broker.
+
+use broker::config::ConfigError;
+use broker::config::definition::{ReleaseLine, Scope};
+use kafka_wire::release::KafkaRelease;
+
+use crate::model::{Broker, Property};
+use crate::platform::Version;
+use crate::secrets::MASK;
+
+/// Releases outside the table are compared with its nearest end.
+fn line_of(version: Version) -> ReleaseLine {
+    let oldest = KafkaRelease::all().next().expect("there are releases");
+    ReleaseLine(version.major, version.minor).clamp(oldest.into(), KafkaRelease::LATEST.into())
+}
+
+impl Broker {
+    fn effective_lines(&self) -> impl Iterator<Item = &Property> {
+        self.properties.iter().filter(|line| self.property(&line.key) == Some(line))
+    }
+
+    /// The first value with which `version` does not start. Without a version, it is the first that
+    /// no release accepts.
+    pub fn rejected_setting(&self, version: Option<Version>) -> Option<ConfigError> {
+        self.effective_lines().find_map(|line| {
+            let (key, value) = (line.key.trim(), line.value.trim());
+            // A secret, a value from a config provider, or the placeholder for an unknown one.
+            if value.is_empty() || value.contains(MASK) || value.contains("${") {
+                return None;
+            }
+            let setting = Scope::Broker.setting(key)?;
+            let checked = match version {
+                Some(version) => setting.in_release(line_of(version))?.check(key, value),
+                None => setting.check_in_any_release(key, value),
+            };
+            Some(ConfigError { key: key.to_owned(), message: checked.err()? })
+        })
+    }
+
+    /// The lines that another release has, but that `version` ignores.
+    pub fn settings_missing_in(&self, version: Version) -> impl Iterator<Item = &Property> {
+        self.effective_lines().filter(move |line| {
+            let setting = Scope::Broker.setting(line.key.trim());
+            setting.is_some_and(|setting| setting.in_release(line_of(version)).is_none())
+        })
+    }
+}
