@@ -166,6 +166,11 @@ pub fn rehearse(
     };
 
     report.review_unknown_times();
+    // The runbook's own tool may be safe where the one that the verdict is about is not.
+    let findings = &report.findings;
+    if !(findings.blockers.is_empty() && report.states.impacts.is_empty()) {
+        report.runbook.stop_until_fixed(&report.states.fixes);
+    }
     if options.injects_failures && report.fault_free().stops.is_none() {
         if operation == Operation::Migrate {
             report.rows = planner.rows();

@@ -47,6 +47,10 @@ pub struct TrialOutcome {
     #[serde(serialize_with = "seconds")]
     pub longest_outage: Duration,
     pub stays_unavailable: bool,
+    /// The topics with an outage that is not safe. One that always has an outage must not hide the
+    /// others.
+    #[serde(skip)]
+    pub(crate) unavailable_topics: std::collections::BTreeSet<String>,
     /// The number of brokers that are not serving at the end of the run.
     pub brokers_down: usize,
     /// Why the operation did not finish; `None` if it did.

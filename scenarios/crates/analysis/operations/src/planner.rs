@@ -254,11 +254,18 @@ impl<'a> Planner<'a> {
             let Some(mut without) = self.trials.run(&trial) else { continue };
 
             let is_worse = without.severity() > guarded.severity()
+                || !without.unavailable_topics.is_subset(&guarded.unavailable_topics)
                 || without.known.iter().any(|issue| !guarded.known.contains(issue));
             if !is_worse {
                 continue;
             }
 
+            if without.severity() <= guarded.severity() {
+                let spared = without.unavailable_topics.difference(&guarded.unavailable_topics);
+                if let Some(topic) = spared.into_iter().next() {
+                    without.affected = self.trials.real_name(topic);
+                }
+            }
             if safeguard == Safeguard::InSync {
                 without.failure = format!("a broker needs {} to catch up", trial.catch_up_time);
                 without.is_fault_free = false;

@@ -215,11 +215,13 @@ impl OperationReport {
     fn overview(&self, view: View) -> Vec<(&'static str, Text)> {
         let result = &self.tools[0];
         let tool = format!("{} ({})", result.tool.name(), result.tool.description());
-        let mut lines = vec![
+        let fixes = self.states.fixes.iter().map(|fix| ("fix first", Text::prose(&fix.change)));
+        let mut lines = Vec::from_iter(fixes);
+        lines.extend([
             ("cluster", Text::from(&self.cluster)),
             ("tool", Text::prose(tool)),
             ("fault-free run", view.linked(result.outcome.summary(), &result.outcome)),
-        ];
+        ]);
 
         let given = self.catch_up_ms.map(|ms| format!("{} per broker", format_length(ms * 1_000)));
         let conditions = result.conditions(!self.states.impacts.is_empty());

@@ -8,7 +8,7 @@ use cluster::{Cluster, Origin, Property};
 use explore::runbook::{Operation, Stage, StageAction};
 use report::style::first_names;
 use serde::Serialize;
-use what_if::matrix::{LostTolerance, Move, Reason, StopImpact, ToleranceMatrix};
+use what_if::matrix::{Fix, LostTolerance, Move, Reason, StopImpact, ToleranceMatrix};
 use what_if::{
     FailureMode, OnRunsFinished, Question, ScaleModel, SourceCluster, ToleranceAnalyzer,
     ToleranceOptions, WhatIfError,
@@ -32,6 +32,9 @@ pub struct StateReport {
     /// does not change the cluster.
     pub survives_afterwards: Option<Vec<String>>,
     pub lost_tolerance: Vec<LostTolerance>,
+    /// The changes that remove the impacts, as `what-if` has verified them.
+    #[serde(skip)]
+    pub fixes: Vec<Fix>,
 }
 
 /// The states that an operation passes through.
@@ -255,7 +258,7 @@ impl StateEvaluator<'_> {
             }
         }
 
-        let matrix = self.analyzer.one_at_a_time(state, &nodes, how)?;
+        let mut matrix = self.analyzer.one_at_a_time(state, &nodes, how)?;
         add_new(&mut self.findings.inconclusive, &matrix.inconclusive_reasons);
         let report = &mut self.report;
         report.longest_outage_ms = report.longest_outage_ms.max(matrix.longest_outage_ms());
@@ -274,6 +277,11 @@ impl StateEvaluator<'_> {
             if report.impacts.iter().all(|known| known.impact.subject != found.impact.subject) {
                 report.impacts.push(found);
             }
+        }
+
+        if !report.impacts.is_empty() && report.fixes.is_empty() {
+            self.analyzer.add_fixes(state, &mut matrix)?;
+            report.fixes = matrix.fixes.into_iter().filter(Fix::is_improvement).collect();
         }
         Ok(())
     }

@@ -379,6 +379,11 @@ impl<'a> Trials<'a> {
         outcome
     }
 
+    /// The real topics that a topic of the scale model stands for.
+    pub fn real_name(&self, topic: &str) -> String {
+        self.model.real_name(topic)
+    }
+
     pub fn run(&self, trial: &Trial) -> Option<TrialOutcome> {
         let (scenario, description) = self.scenario(trial)?;
         let cluster =
@@ -425,6 +430,10 @@ impl<'a> Trials<'a> {
             affected: self.model.real_name(&partition),
             longest_outage: longest_producer_wait(&run),
             stays_unavailable: run.impact.has_lasting_outage(),
+            unavailable_topics: (run.impact.outages.iter())
+                .filter(|outage| outage.to.is_none() || run.length_of(outage) > OUTAGE_MAX)
+                .filter_map(|outage| outage.topic.clone())
+                .collect(),
             brokers_down: kafka.brokers.iter().filter(|broker| !broker.is_serving).count(),
             stops: stops.map(|text| self.model.with_real_names(&text)),
             violation: run

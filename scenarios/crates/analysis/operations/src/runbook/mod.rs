@@ -17,7 +17,7 @@ use cluster::{Broker, Cluster, Fact, PlatformKind, Version};
 use explore::runbook::{Safeguard, Stage};
 use serde::Serialize;
 use what_if::MoveEstimate;
-use what_if::matrix::{Move, reassignment_json};
+use what_if::matrix::{Fix, Move, reassignment_json};
 
 use crate::durability::PreservedSetting;
 use crate::request::{self, PlanRequest};
@@ -45,6 +45,24 @@ pub struct Runbook {
     pub steps: Vec<RunbookStep>,
     /// How to undo all steps before the first irreversible one. Empty if there is no rollback.
     pub rollback_steps: Vec<RunbookStep>,
+}
+
+impl Runbook {
+    /// Adds a first step that cannot succeed, because the gates of the others would pass.
+    pub(crate) fn stop_until_fixed(&mut self, fixes: &[Fix]) {
+        let mut instructions = vec![Instruction::text(
+            "The next steps would cause the problems above, and their gates would not prevent it. \
+             Fix those problems, describe the cluster again, and run `rehearsal plan` again.",
+        )];
+        for fix in fixes {
+            instructions.push(Instruction::text(format!("Fix: {}.", fix.change)));
+        }
+        if self.setup_script.is_some() {
+            instructions.push(Instruction::shell("echo 'this plan has failed' >&2; false"));
+        }
+        let title = "Stop until the plan passes".to_owned();
+        self.steps.insert(0, RunbookStep { title, is_irreversible: false, instructions });
+    }
 }
 
 #[derive(Clone, Debug, Serialize)]

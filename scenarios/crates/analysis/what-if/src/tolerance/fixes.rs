@@ -33,7 +33,9 @@ pub fn propose(
     let mut fixes: Vec<Fix> = recover(cluster, tolerance).into_iter().collect();
     fixes.extend(fix_quorum(cluster, tolerance));
     let mut placer = Placer::new(&fixed);
-    for row in tolerance.rows.iter().filter(|row| tolerance.is_weak(row)) {
+    for row in
+        tolerance.rows.iter().filter(|row| tolerance.is_weak(row) && !tolerance.is_unknown(row))
+    {
         fixes.extend(placer.fix(&mut fixed.cluster, row, tolerance));
     }
     (fixed, fixes)
