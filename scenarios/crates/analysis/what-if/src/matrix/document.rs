@@ -68,7 +68,8 @@ impl ToleranceMatrix {
         let mut add = |operation: &str, text: fn(&super::Cell, &Column) -> Text| {
             cells[1].push(operation.into());
             for (lines, index) in cells[2..].iter_mut().zip(columns) {
-                lines.push(text(&row.cells[*index], &self.columns[*index]));
+                let known = || text(&row.cells[*index], &self.columns[*index]);
+                lines.push(if self.is_unknown(row) { "unknown".into() } else { known() });
             }
         };
 
@@ -82,6 +83,7 @@ impl ToleranceMatrix {
         if kind == SubjectKind::Topic {
             add("read", |cell, of| cell_text(cell.stop_reading, "DOWN", cell.read_pause_ms, of));
         }
+        let columns = if self.is_unknown(row) { &[] } else { columns };
         if columns.iter().any(|index| row.cells[*index].lose_records > 0) {
             add("data", |cell, of| cell_text(cell.lose_records, "LOST", 0, of));
         }

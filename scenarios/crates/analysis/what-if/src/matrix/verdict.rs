@@ -167,6 +167,11 @@ impl LossOutcome {
 }
 
 impl MatrixSubject {
+    /// A quorum of unknown size has its own notes, and the usual size as its placeholder.
+    fn has_unknown_replication(&self) -> bool {
+        self.is_placeholder && self.kind != SubjectKind::Metadata
+    }
+
     pub(super) fn title(&self) -> &str {
         match self.kind {
             SubjectKind::Groups => "consumer groups",
@@ -208,6 +213,12 @@ pub(super) fn cell_text(count: usize, word: &str, pause_ms: u64, column: &Column
 }
 
 impl Fix {
+    pub(crate) const NO_IMPROVEMENT: &str = "no improvement";
+
+    pub fn is_improvement(&self) -> bool {
+        self.after != Self::NO_IMPROVEMENT
+    }
+
     /// Describes the change and the number of replicas that it copies.
     pub(super) fn describe(&self) -> String {
         match self.moves.iter().map(|entry| entry.copies as u64).sum() {
@@ -236,11 +247,19 @@ impl ToleranceMatrix {
         first_names(&self.names(row), 1)
     }
 
+    /// Whether the row's results rest on a placeholder for its replication.
+    pub(crate) fn is_unknown(&self, row: &MatrixRow) -> bool {
+        row.subjects.iter().all(|index| self.subjects[*index].has_unknown_replication())
+    }
+
     /// The row's replication settings, such as `3 replicas, min ISR 2`.
     pub(super) fn replication(&self, row: &MatrixRow) -> String {
         let subject = &self.subjects[row.subjects[0]];
         if subject.kind == SubjectKind::Metadata {
             return String::new();
+        }
+        if self.is_unknown(row) {
+            return "replication unknown".to_owned();
         }
         let replicas = pluralize(subject.replication_factor as u64, "replica", "replicas");
         format!("{replicas}, min ISR {}", subject.min_insync_replicas)
@@ -493,8 +512,17 @@ impl ToleranceMatrix {
     fn verdict_on_losses(&self) -> Vec<(Label, String)> {
         let broken = self.broken();
         // Without partition numbers, a new outage cannot be told from the existing one.
-        let works = |name: &str| !broken.contains(name) || self.subject(name).is_placed;
-        let exclusion = if broken.is_empty() { "" } else { " (excluding what is already down)" };
+        let works = |name: &str| {
+            let subject = self.subject(name);
+            (!broken.contains(name) || subject.is_placed) && !subject.has_unknown_replication()
+        };
+        let unknown = self.subjects.iter().filter(|subject| subject.has_unknown_replication());
+        let unknown = self.describe_subjects(unknown.map(|subject| &*subject.name));
+        let exclusion = match (broken.is_empty(), unknown.is_empty()) {
+            (false, _) => " (excluding what is already down)",
+            (true, false) => " (excluding what is unknown)",
+            (true, true) => "",
+        };
         let survives = self.survived(usize::MAX, &works).map(|losses| losses + exclusion);
         let mut risks = self.failures(usize::MAX, &works, true);
 
@@ -511,11 +539,17 @@ impl ToleranceMatrix {
             ),
         }];
 
+        if !unknown.is_empty() {
+            let text = format!("how {unknown} would fare, because their replication is unknown");
+            lines.insert(0, (Label::Unknown, text));
+        }
+
         // If only some topics are weak, say what the others survive.
         let topic_rows = self
             .rows
             .iter()
-            .filter(|row| self.subjects[row.subjects[0]].kind == SubjectKind::Topic);
+            .filter(|row| self.subjects[row.subjects[0]].kind == SubjectKind::Topic)
+            .filter(|row| !self.is_unknown(row));
         let (weak, tolerant): (Vec<&MatrixRow>, Vec<&MatrixRow>) =
             topic_rows.partition(|row| self.is_weak(row));
         let tolerant: BTreeSet<&str> = tolerant.iter().flat_map(|row| self.names(row)).collect();
@@ -546,6 +580,8 @@ impl ToleranceMatrix {
         }
         let advice = if let Some(fix) = self.fixes.first() {
             fix.describe()
+        } else if !unknown.is_empty() {
+            "supply the unknown values, as the notes describe".to_owned()
         } else if self.rows.iter().any(|row| self.is_weak(row)) {
             "add brokers; no other fix keeps two copies of every acknowledged record".to_owned()
         } else if self.capacity.iter().any(|found| found.is_exceeded) {

@@ -38,6 +38,7 @@ use super::question::{COPYING_TIME, FailureMode, Question, acks_name};
 use super::source::SourceCluster;
 use crate::capacity::{CapacityInputs, LoadModel};
 use crate::error::WhatIfError;
+use crate::matrix::Fix;
 use crate::matrix::{
     CellRun, Column, MatrixNode, MatrixSubject, SubjectKind, ToleranceMatrix, Unit,
 };
@@ -655,7 +656,7 @@ impl<'a> ToleranceAnalyzer<'a> {
             fix.before = tolerance.effect_in_single_losses(&fix.subjects);
             fix.after = after.effect_in_single_losses(&fix.subjects);
             if fix.after == fix.before {
-                fix.after = "no improvement".to_owned();
+                fix.after = Fix::NO_IMPROVEMENT.to_owned();
             }
         }
         tolerance.runs += after.runs;
