@@ -202,7 +202,7 @@ impl fmt::Display for NotSimulated {
             Self::Version { software, version, model } => write!(
                 f,
                 "{software} {version}. It runs as {software} {model}, with that version's defaults \
-                 and bug fixes"
+                 and bug fixes; `--engine apache` runs {version} itself"
             ),
             Self::FeatureLevels => f.write_str("`features`, which needs `--engine apache`"),
             Self::Upgrade { software, version } => write!(

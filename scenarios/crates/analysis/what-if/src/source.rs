@@ -139,6 +139,7 @@ impl SourceCluster {
     /// can say if `model` only approximates it.
     pub fn request_kafka(&mut self, version: &str, model: &KafkaRelease) {
         self.base.source.request_kafka(version, model);
+        self.cluster.review_settings(version.parse().ok());
         let mut findings = Vec::new();
         for node in self.cluster.kafka_nodes() {
             if let Some(error) = node.rejected_setting(version.parse().ok())

@@ -20,6 +20,19 @@ impl Broker {
         self.properties.iter().filter(|line| self.property(&line.key) == Some(line))
     }
 
+    /// The version that the user has `named`, or else that of the files, if the node's release only
+    /// stands in for it.
+    pub fn substituted_version(&self, named: Option<Version>) -> Option<Version> {
+        let version = named.or(self.stated_version)?;
+        let model = if self.is_kraft() {
+            KafkaRelease::for_kraft_version
+        } else {
+            KafkaRelease::for_version
+        };
+        let is_own = ReleaseLine(version.major, version.minor) == self.release.into();
+        (model(version.table_key()) == self.release && !is_own).then_some(version)
+    }
+
     /// The first value with which `version` does not start. Without a version, it is the first that
     /// no release accepts.
     pub fn rejected_setting(&self, version: Option<Version>) -> Option<ConfigError> {

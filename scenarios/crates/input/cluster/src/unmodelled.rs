@@ -7,7 +7,7 @@ use kafka_wire::release::KafkaRelease;
 use report::origin::{Location, Origin};
 
 use crate::keys::{self, Class, ConfigKey, VersionGroup};
-use crate::model::{Cluster, Property, ZooKeeper};
+use crate::model::{Broker, Cluster, Property, UNCLEAN_ELECTION};
 use crate::platform::Version;
 use crate::unknown::{Fact, Unknown};
 
@@ -80,8 +80,9 @@ fn zookeeper_limitation(line: &Property) -> Option<&'static str> {
 
 impl Cluster {
     /// Records a [`Fact::Unmodelled`] for each setting of a node or a topic that needs one, instead
-    /// of those that were recorded before.
-    pub fn review_settings(&mut self) {
+    /// of those that were recorded before. `named` is the Kafka version that a scenario or an option
+    /// names, if any.
+    pub fn review_settings(&mut self, named: Option<Version>) {
         self.unknowns.retain(|unknown| !matches!(unknown.fact, Fact::Unmodelled(_)));
         let mut found = Vec::new();
         for node in self.kafka_nodes() {
@@ -98,7 +99,12 @@ impl Cluster {
                 found.extend(why.filter(|_| is_effective()).map(|why| (line.clone(), why)));
             }
         }
-        for line in self.zookeepers.iter().flat_map(|server: &ZooKeeper| &server.properties) {
+        for node in self.kafka_nodes() {
+            if let Some(version) = node.substituted_version(named) {
+                found.extend(self.differences_from(version, node));
+            }
+        }
+        for line in self.zookeepers.iter().flat_map(|server| &server.properties) {
             found.extend(zookeeper_limitation(line).map(|why| (line.clone(), why)));
         }
         if let Some(release) = self.brokers.first().map(|broker| broker.release) {
@@ -116,6 +122,41 @@ impl Cluster {
         for (line, why) in found {
             self.add_unmodelled(&line.key, why, line.origin.location());
         }
+    }
+
+    /// The settings that `version` treats differently from the release that stands in for it.
+    fn differences_from(&self, version: Version, node: &Broker) -> Vec<(Property, &'static str)> {
+        let mut found = Vec::new();
+        for line in node.settings_missing_in(version) {
+            let default = config::broker_key_default(&line.key, node.release);
+            if config::is_modelled_key(&line.key, node.release)
+                && default != Some(line.value.trim())
+            {
+                found.push((
+                    line.clone(),
+                    "the named release lacks it, but its substitute applies it",
+                ));
+            }
+        }
+
+        // `ConfigurationControlManager.uncleanLeaderElectionEnabledForTopic` returns false.
+        if node.is_controller() && !version.is_at_least(3, 9) {
+            let of_topics =
+                self.topics.iter().filter_map(|topic| topic.config.get(UNCLEAN_ELECTION));
+            let of_node = node.property(UNCLEAN_ELECTION).map(|line| &*line.value);
+            if of_topics
+                .map(String::as_str)
+                .chain(of_node)
+                .any(|it| it.trim().eq_ignore_ascii_case("true"))
+            {
+                let line = Property::new(UNCLEAN_ELECTION, "true", Origin::Unknown);
+                found.push((
+                    line,
+                    "KRaft ignores it before Kafka 3.9, but the substitute applies it",
+                ));
+            }
+        }
+        found
     }
 
     /// Records that the model lacks a setting, unless the user ignores it.

@@ -84,6 +84,9 @@ impl Scenario {
                     || application.topics().any(|own| topic.name == own)
             });
         }
+        if let Some(named) = self.source.kafka_versions.named() {
+            cluster.review_settings(Some(named));
+        }
         crate::check::unmodelled::review_steps_and_clients(self, &mut cluster);
         Some(cluster)
     }

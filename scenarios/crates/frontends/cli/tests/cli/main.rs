@@ -27,6 +27,7 @@ mod unknowns;
 mod untrusted_files;
 mod up;
 mod user_files;
+mod user_settings;
 mod what_if;
 
 use std::io::{BufRead, BufReader};

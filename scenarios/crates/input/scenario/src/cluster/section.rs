@@ -389,7 +389,9 @@ impl ClusterSection {
         self.supply_facts(&mut cluster);
         let ignored = self.ignored_settings.iter().map(|name| name.value.clone());
         cluster.import_options.ignored_settings.extend(ignored);
-        cluster.review_settings();
+        // Only a whole scenario has the version as the user wrote it.
+        let release = self.version_on(&cluster);
+        cluster.review_settings(release.and_then(|release| release.name().parse().ok()));
         Some(cluster)
     }
 

@@ -109,6 +109,13 @@ pub struct StatedVersions {
     pub of_feature_upgrades: Vec<Version>,
 }
 
+impl StatedVersions {
+    /// The version with which the cluster starts.
+    pub fn named(&self) -> Option<Version> {
+        self.requested.or(self.of_cluster)
+    }
+}
+
 impl PartialEq for Source {
     fn eq(&self, _: &Self) -> bool {
         true
