@@ -23,6 +23,9 @@ pub struct ZooKeeperRelease {
     /// quorum. Before 3.6, `FastLeaderElection.checkLeader` does not see that vote's state until a
     /// later notification arrives (ZOOKEEPER-3537).
     pub checks_leader_in_round: bool,
+    /// Whether a leader sends TRUNC to a follower although its own next transaction belongs to
+    /// another epoch. Since 3.5, it sends SNAP (`LearnerHandler.queueCommittedProposals`).
+    pub truncates_across_epochs: bool,
     /// Features that are not modelled. Reports list them, because the verdict does not cover them.
     pub not_modelled: &'static [&'static str],
 }
@@ -80,6 +83,7 @@ pub mod table {
         four_letter_words: FourLetterWords::All,
         sends_election_address: false,
         checks_leader_in_round: false,
+        truncates_across_epochs: true,
         not_modelled: &[
             "a pending write blocks all later requests on the same server (CommitProcessor \
              before 3.5)",
@@ -119,6 +123,7 @@ pub mod table {
         four_letter_words: FourLetterWords::Listed,
         sends_election_address: true,
         checks_leader_in_round: true,
+        truncates_across_epochs: false,
         not_modelled: &["dynamic reconfiguration", "local sessions", "container and TTL znodes"],
     };
 }

@@ -184,8 +184,10 @@ impl LearnerHandler {
     ) {
         let peer_last = self.peer_last_zxid;
         let leader_last = db.last_zxid();
+        let mut across_epochs = config.release.truncates_across_epochs;
+        defect!(cx, NeverSendsTrunc => across_epochs = true);
         let SyncPlan { mut mode, send_from } =
-            plan_sync(peer_last, leader_last, db.committed_log());
+            plan_sync(peer_last, leader_last, db.committed_log(), across_epochs);
         defect!(cx, NeverSendsTrunc if matches!(mode, SyncMode::Trunc(_)) => mode = SyncMode::Diff);
         let (name, packet) = match mode {
             SyncMode::Diff => ("DIFF", QuorumPacket::Diff { zxid: leader_last }),
@@ -263,6 +265,7 @@ fn plan_sync(
     peer_last: Zxid,
     leader_last: Zxid,
     committed_log: &VecDeque<Arc<TxnLogEntry>>,
+    truncates_across_epochs: bool,
 ) -> SyncPlan {
     // A zxid with counter 0 belongs to a NEWLEADER, not a transaction, so there is nothing to
     // truncate.
@@ -293,6 +296,10 @@ fn plan_sync(
     // Transactions that the leader does not have are truncated before the follower gets the missing
     // ones (ZOOKEEPER-1154).
     let mode = if previous == peer_last { SyncMode::Diff } else { truncate(previous) };
+    let crosses_epochs = committed_log[send_from].header.zxid.epoch() != peer_last.epoch();
+    if mode != SyncMode::Diff && crosses_epochs && !truncates_across_epochs {
+        return without_log(SyncMode::Snap);
+    }
     SyncPlan { mode, send_from }
 }
 
@@ -306,12 +313,26 @@ mod tests {
         Zxid::new(Epoch(epoch), counter)
     }
 
-    #[test]
-    fn sync_sends_missing_transactions_and_truncates_divergent_ones() {
-        let committed_log = [zxid(1, 3), zxid(1, 4), zxid(3, 1), zxid(3, 2)].map(|zxid| {
+    fn committed_log() -> VecDeque<Arc<TxnLogEntry>> {
+        let entries = [zxid(1, 3), zxid(1, 4), zxid(3, 1), zxid(3, 2)].map(|zxid| {
             let header = TxnHeader { session: SessionId(1), cxid: 0, zxid, time_ms: 0 };
             Arc::new(TxnLogEntry::new(header, Txn::CloseSession))
         });
+        entries.into()
+    }
+
+    #[test]
+    fn sync_sends_a_snapshot_instead_of_truncating_across_epochs() {
+        let mode = |peer_last| plan_sync(peer_last, zxid(3, 2), &committed_log(), false).mode;
+        assert_eq!(mode(zxid(1, 9)), SyncMode::Snap);
+        assert_eq!(mode(zxid(2, 5)), SyncMode::Snap);
+        assert_eq!(mode(zxid(1, 4)), SyncMode::Diff);
+        assert_eq!(mode(zxid(2, 0)), SyncMode::Diff);
+        assert_eq!(mode(zxid(3, 7)), SyncMode::Trunc(zxid(3, 2)));
+    }
+
+    #[test]
+    fn sync_sends_missing_transactions_and_truncates_divergent_ones() {
         let cases = [
             (zxid(3, 2), SyncMode::Diff, 4),
             (zxid(1, 4), SyncMode::Diff, 2),
@@ -323,14 +344,14 @@ mod tests {
             (zxid(1, 9), SyncMode::Trunc(zxid(1, 4)), 2),
         ];
         for (peer_last, mode, send_from) in cases {
-            let plan = plan_sync(peer_last, zxid(3, 2), &committed_log.clone().into());
+            let plan = plan_sync(peer_last, zxid(3, 2), &committed_log(), true);
             assert_eq!(plan, SyncPlan { mode, send_from }, "{peer_last}");
         }
     }
 
     #[test]
     fn sync_without_a_committed_log_compares_only_last_zxids() {
-        let mode = |peer_last| plan_sync(peer_last, zxid(2, 0), &VecDeque::new()).mode;
+        let mode = |peer_last| plan_sync(peer_last, zxid(2, 0), &VecDeque::new(), false).mode;
         assert_eq!(mode(zxid(2, 0)), SyncMode::Diff);
         assert_eq!(mode(zxid(1, 9)), SyncMode::Snap);
         assert_eq!(mode(zxid(2, 5)), SyncMode::Trunc(zxid(2, 0)));
