@@ -72,6 +72,10 @@ async fn work(server: &str, sweep: Arc<Sweep>, progress: &ProgressBar) -> Result
                 durable_name: Some("workers".to_owned()),
                 ack_policy: AckPolicy::Explicit,
                 ack_wait: ACK_WAIT,
+                // Every idle thread of the fleet has a waiting pull, and every busy one a pending
+                // job. NATS allows only 512 and 1,000 by default.
+                max_waiting: THREADS_MAX,
+                max_ack_pending: THREADS_MAX,
                 ..pull::Config::default()
             },
         )
@@ -160,3 +164,4 @@ async fn read_results(log: &Stream, count: usize) -> Result<Vec<SweptRun>> {
     }
     Ok(runs)
 }
+const THREADS_MAX: i64 = 1 << 20;
