@@ -11,8 +11,10 @@ mod page;
 mod summary;
 mod verdict;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use cluster::Cluster;
 use serde::Serialize;
 
 pub use self::capacity::{CapacityFinding, Resource};
@@ -427,6 +429,22 @@ pub fn reassignment_json<'m>(moves: impl IntoIterator<Item = &'m Move>) -> Strin
     format!("{{\"version\": 1, \"partitions\": [\n{}\n]}}\n", entries.join(",\n"))
 }
 
+/// The first phase of `moves`, which only adds replicas to those of `cluster`, and so is safe under
+/// a throttle. Removing a replica bumps the leader epoch. Each follower then forgets that it is in
+/// sync, and waits for its throttle (`RemoteLeaderEndPoint.shouldFollowerThrottle`), as do writes
+/// with `acks=all`.
+pub fn copy_json<'m>(moves: impl IntoIterator<Item = &'m Move>, cluster: &Cluster) -> String {
+    let topics: BTreeMap<&str, _> =
+        cluster.topics.iter().map(|topic| (&*topic.name, &topic.assignment)).collect();
+    let mut copies = Vec::from_iter(moves.into_iter().cloned());
+    for copy in &mut copies {
+        let old = &topics[copy.topic.as_str()][&copy.partition];
+        let new = copy.replicas.iter().filter(|id| !old.contains(id));
+        copy.replicas = old.iter().chain(new).copied().collect();
+    }
+    reassignment_json(&copies)
+}
+
 /// A partition without a number (its placement is unknown) is always kept, because it may differ
 /// from those in `existing`.
 fn subtract_partitions(partitions: &mut PartitionList, existing: &PartitionList) {
@@ -494,6 +512,12 @@ impl ToleranceMatrix {
     pub fn reassignment(&self) -> Option<String> {
         let moves: Vec<&Move> = self.fixes.iter().flat_map(|fix| &fix.moves).collect();
         if moves.is_empty() { None } else { Some(reassignment_json(moves)) }
+    }
+
+    /// The phase that precedes [`Self::reassignment`], if that copies replicas.
+    pub fn copy(&self, cluster: &Cluster) -> Option<String> {
+        let copies = || self.fixes.iter().flat_map(|fix| &fix.moves).filter(|one| one.copies > 0);
+        copies().next().map(|_| copy_json(copies(), cluster))
     }
 
     /// The commands of all fixes, as a shell script.

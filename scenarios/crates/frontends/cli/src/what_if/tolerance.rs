@@ -47,8 +47,8 @@ pub struct ToleranceArgs {
     /// Write the current weaknesses to the baseline file
     #[arg(long, requires = "baseline")]
     update_baseline: bool,
-    /// Write the suggested fixes to this directory, as reassignment.json and configs.sh. what-if
-    /// also accepts both files as input
+    /// Write the suggested fixes to this directory, as configs.sh, copy.json (which adds replicas,
+    /// and can be throttled) and reassignment.json. what-if also accepts these files as input
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     fix: Option<PathBuf>,
     /// Compare with the earlier version of the cluster in these files
@@ -74,8 +74,8 @@ impl ToleranceArgs {
 }
 
 struct ToleranceFiles {
-    /// The destinations of `reassignment.json` and `configs.sh`.
-    fixes: Option<[OutputTarget; 2]>,
+    /// The destinations of `copy.json`, `reassignment.json` and `configs.sh`.
+    fixes: Option<[OutputTarget; 3]>,
     html: Option<OutputTarget>,
     reports: CiReports,
     baseline: Option<OutputTarget>,
@@ -103,6 +103,7 @@ impl ToleranceFiles {
         if let Some(directory) = &args.fix {
             outputs.directory(directory)?;
             fixes = Some([
+                outputs.file_in(directory, "copy.json", Kind::Reassignment)?,
                 outputs.file_in(directory, "reassignment.json", Kind::Reassignment)?,
                 outputs.file_in(directory, "configs.sh", Kind::Script)?,
             ]);
@@ -212,7 +213,7 @@ pub fn tolerance(
             Analysis { verdict, is_gate: false, render: &render, json, document: table, html };
         exit = analysis.report(&question.command_line, alerts.as_ref(), &files.reports)?;
         if let Some(fixes) = &files.fixes {
-            write_fixes(fixes, &tolerance)?;
+            write_fixes(fixes, &tolerance, source)?;
         }
     }
     Ok(exit)
@@ -225,11 +226,20 @@ fn read_baseline(path: &Path) -> Result<Vec<Weakness>, CommandError> {
         .map_err(|error| CommandError::unreadable_format(path, &error, help))
 }
 
-fn write_fixes(files: &[OutputTarget; 2], tolerance: &ToleranceMatrix) -> Result<(), OutputError> {
+fn write_fixes(
+    files: &[OutputTarget; 3],
+    tolerance: &ToleranceMatrix,
+    source: &SourceCluster,
+) -> Result<(), OutputError> {
+    let copy = tolerance.copy(&source.cluster);
+    if copy.is_some() {
+        terminal::print_to_stderr(
+            "run copy.json first, with a throttle. Lift it before you run reassignment.json\n",
+        );
+    }
     let mut written = Vec::new();
-    for (destination, text) in
-        files.iter().zip([tolerance.reassignment(), tolerance.commands_script()])
-    {
+    let texts = [copy, tolerance.reassignment(), tolerance.commands_script()];
+    for (destination, text) in files.iter().zip(texts) {
         if let Some(text) = text {
             destination.write(text)?;
             if let Some(path) = destination.file() {

@@ -112,7 +112,17 @@ fn the_gate_fails_until_the_fixes_are_applied() {
         &["Fix first"],
     );
     let (moves, script) = (path("reassignment.json"), path("configs.sh"));
-    let passed = what_if(&[&moves, &script, "--must-survive", "any zone"]);
+    let partitions = |name: &str| {
+        let text = std::fs::read_to_string(path(name)).expect("the file was written");
+        let json: serde_json::Value = serde_json::from_str(&text).expect("the file is JSON");
+        json["partitions"].as_array().expect("a list").clone()
+    };
+    let count = |entry: &serde_json::Value| entry["replicas"].as_array().map(Vec::len);
+    let is_invoices = |entry: &serde_json::Value| entry["topic"] == "invoices";
+    let [copied, moved] = ["copy.json", "reassignment.json"]
+        .map(|name| partitions(name).into_iter().find(is_invoices).expect("invoices is moved"));
+    assert_eq!([count(&copied), count(&moved)], [Some(4), Some(3)], "the copy removes nothing");
+    let passed = what_if(&[&path("copy.json"), &moves, &script, "--must-survive", "any zone"]);
     assert_eq!(passed.code, Some(0), "{}{}", passed.out, passed.err);
     let compared = what_if(&[&moves, "--lose", "any zone", "--before", SNAPSHOT]);
     assert_has(
