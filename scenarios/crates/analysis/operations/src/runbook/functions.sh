@@ -120,6 +120,46 @@ highest_min_isr_is() {
   return 1
 }
 
+# matches_plan: the cluster has no broker that is not in NODES, and its topics are those of TOPICS.
+# An input without topics has made the plan inconclusive, and Kafka's own topics may not exist yet.
+matches_plan() {
+  local brokers partitions
+  brokers=$(kafka broker-api-versions) && partitions=$(kafka topics --describe) || return
+  {
+    echo "$NODES" | sed 's/^/node /'
+    echo "$TOPICS" | sed 's/^/plan /'
+    echo "$brokers" | sed -nE 's/.*\(id: ([0-9]+) rack: .*/broker \1/p'
+    echo "$partitions"
+  } | awk '
+    function after(label, i) { for (i = 1; i < NF; i++) if ($i == label) return $(i + 1) }
+    function differs(text) { if (++count <= 5) print text }
+    $1 == "node" { is_node[$3] = 1 }
+    $1 == "broker" && !is_node[$2] { differs("broker " $2 " was not analysed") }
+    $1 == "plan" && NF > 1 {
+      min_isr[$2] = $3; factor[$2] = $4; has_placement[$2] = (NF > 4)
+      if ($2 !~ /^__/) has_topics = 1
+      for (i = 5; i <= NF; i++) { split($i, pair, ":"); replicas[$2, pair[1]] = pair[2] }
+    }
+    $1 != "Topic:" { next }
+    !($2 in min_isr) {
+      if (has_topics && $2 !~ /^__/ && /PartitionCount:/) differs("topic " $2 " was not analysed")
+      next
+    }
+    /PartitionCount:/ {
+      now = match($0, /min\.insync\.replicas=[0-9]+/) ? substr($0, RSTART + 20, RLENGTH - 20) : 1
+      if (now != min_isr[$2]) differs($2 " has min.insync.replicas=" now ", not " min_isr[$2])
+      next
+    }
+    {
+      now = after("Replicas:")
+      if (has_placement[$2] ? now != replicas[$2, $4] : split(now, ids, ",") != factor[$2])
+        differs($2 "-" $4 " has other replicas than were analysed: " now)
+    }
+    END { exit count > 0 }' >&2 && return
+  echo "The cluster does not match the plan. Run 'rehearsal snapshot', and plan again." >&2
+  return 1
+}
+
 # is_healthy: the final check.
 is_healthy() {
   local partitions

@@ -11,13 +11,11 @@ mod setup;
 mod steps;
 mod strimzi;
 
-use std::collections::BTreeMap;
-
 use cluster::{Broker, Cluster, Fact, PlatformKind, Version};
 use explore::runbook::{Safeguard, Stage};
 use serde::Serialize;
 use what_if::MoveEstimate;
-use what_if::matrix::{Fix, Move, reassignment_json};
+use what_if::matrix::{Fix, Move, copy_json, reassignment_json};
 
 use crate::durability::PreservedSetting;
 use crate::request::{self, PlanRequest};
@@ -175,22 +173,10 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Removing a replica bumps the leader epoch. Each follower then forgets that it is in sync,
-    /// and waits for its throttle (`RemoteLeaderEndPoint.shouldFollowerThrottle`), as do writes
-    /// with `acks=all`. So nothing is removed until the throttle has been lifted.
+    /// Nothing is removed until the throttle has been lifted.
     fn throttled_copy(&self) -> Option<String> {
-        // Only a throttled move needs a separate copy.
         self.estimate.as_ref()?.throttle?;
-
-        let topics: BTreeMap<&str, _> =
-            self.cluster.topics.iter().map(|topic| (&*topic.name, &topic.assignment)).collect();
-        let mut copies = self.moves.to_vec();
-        for copy in &mut copies {
-            let old = &topics[copy.topic.as_str()][&copy.partition];
-            let new = copy.replicas.iter().filter(|id| !old.contains(id));
-            copy.replicas = old.iter().chain(new).copied().collect();
-        }
-        Some(reassignment_json(&copies))
+        Some(copy_json(self.moves, self.cluster))
     }
 
     fn platform(&self) -> &'a PlatformKind {
@@ -298,7 +284,14 @@ impl<'a> Writer<'a> {
             text += &format!(" First set what the input does not reveal: {}.", unknown.join(", "));
         }
         text += " Stop if a command fails. A gate fails after `GATE_TIMEOUT` seconds.";
-        vec![Instruction::Text(text), Instruction::Shell(format!(". ./{SETUP_FILE}"))]
+        let comparison = "Before the first step, check that the running cluster has the brokers, \
+                          the replicas and the minimum ISRs that this plan has analysed.";
+        vec![
+            Instruction::Text(text),
+            Instruction::Shell(format!(". ./{SETUP_FILE}")),
+            Instruction::text(comparison),
+            Instruction::shell("matches_plan"),
+        ]
     }
 
     fn preparation(&self) -> Vec<Instruction> {

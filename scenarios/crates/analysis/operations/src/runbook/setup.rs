@@ -4,7 +4,7 @@
 use std::fmt::Write;
 
 use cluster::shell::quote;
-use cluster::{Address, Broker, Cluster};
+use cluster::{Address, Broker, Cluster, Topic};
 use machine::SortedSet;
 use report::style::escape_control_chars;
 
@@ -82,6 +82,12 @@ impl Writer<'_> {
         text += "\n# Each node's name, id, host and role.\nNODES=";
         text += &quote(&format!("\n{nodes}"));
 
+        let topics: String =
+            self.cluster.topics.iter().map(|topic| self.topic_line(topic)).collect();
+        text += "\n\n# Each analysed topic's name, minimum ISR, replication factor and known \
+                 replicas.\nTOPICS=";
+        text += &quote(&format!("\n{topics}"));
+
         text += "\n\n# How to reach, stop and start a node. Adapt these to your site.";
         text += ON_MACHINES;
         let hosts: SortedSet<_> = self.nodes.iter().map(|node| self.host_of(node)).collect();
@@ -109,6 +115,16 @@ impl Writer<'_> {
     fn node_line(&self, node: &Broker) -> String {
         let role = if node.is_broker() { "broker" } else { "controller" };
         format!("{} {} {} {role}\n", node.name, node.id().unwrap_or(-1), self.host_of(node))
+    }
+
+    fn topic_line(&self, topic: &Topic) -> String {
+        let min_isr = self.cluster.min_insync_replicas(topic);
+        let mut line = format!("{} {min_isr} {}", topic.name, topic.replication_factor);
+        for (partition, replicas) in &topic.assignment {
+            let ids = Vec::from_iter(replicas.iter().map(i32::to_string));
+            write!(line, " {partition}:{}", ids.join(",")).expect("writing to a String");
+        }
+        line + "\n"
     }
 
     fn variables(&self) -> Vec<Variable> {
