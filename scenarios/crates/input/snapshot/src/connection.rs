@@ -21,6 +21,22 @@ const RESPONSE_BYTES_MAX: u32 = 200 << 20;
 const PROTOCOL_HELP: &str =
     "if this port needs TLS or SASL, set `security.protocol` in the --command-config file";
 
+/// Java accepts two kinds of certificates that rustls does not, whatever the truststore contains.
+fn help_for(error: &str) -> &'static str {
+    if error.contains("UnsupportedCertVersion") {
+        "X.509 version 1 certificates are not supported; pass the output of `kafka-topics \
+         --describe` and `kafka-configs --describe` to `what-if` instead of a snapshot"
+    } else if error.contains("not valid for any names") {
+        "the certificate has no subject alternative name, and its CN is not checked; pass the \
+         output of `kafka-topics --describe` and `kafka-configs --describe` to `what-if` instead \
+         of a snapshot"
+    } else if error.contains("certificate") {
+        "check `ssl.truststore.location` and `ssl.keystore.location`"
+    } else {
+        PROTOCOL_HELP
+    }
+}
+
 trait Stream: Read + Write {}
 
 impl<S: Read + Write> Stream for S {}
@@ -102,11 +118,7 @@ impl Connection {
         version: i16,
     ) -> Result<R::Response, Error> {
         self.try_exchange(request, version).map_err(|error| {
-            let help = if error.to_string().contains("certificate") {
-                "check `ssl.truststore.location` and `ssl.keystore.location`"
-            } else {
-                PROTOCOL_HELP
-            };
+            let help = help_for(&error.to_string());
             let reason = match error.kind() {
                 ErrorKind::UnexpectedEof => "the broker closed the connection".to_owned(),
                 ErrorKind::WouldBlock | ErrorKind::TimedOut => "the request timed out".to_owned(),
