@@ -130,8 +130,9 @@ impl JavaLaunch {
         let threads = self.settings.get("log.cleaner.threads").and_then(|count| count.parse().ok());
         let buffer_bytes = threads.unwrap_or(1_u64).max(2) * CLEANER_BUFFER_BYTES_PER_THREAD;
         const BUFFER: &str = "log.cleaner.dedupe.buffer.size";
-        let stated = self.settings.get(BUFFER).and_then(|bytes| bytes.parse().ok());
-        self.set(BUFFER, buffer_bytes.min(stated.unwrap_or(u64::MAX)));
+        if !self.settings.contains_key(BUFFER) {
+            self.set(BUFFER, buffer_bytes);
+        }
 
         if !config.zookeeper_connect.is_empty() {
             self.set("zookeeper.connect", &config.zookeeper_connect);
