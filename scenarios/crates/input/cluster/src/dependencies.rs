@@ -97,7 +97,7 @@ impl Cluster {
     fn depends_on(&self, fact: &Fact, scope: &Scope<'_>) -> bool {
         match fact {
             Fact::Nodes | Fact::Settings | Fact::TopicChanges | Fact::Clients => true,
-            Fact::Unmodelled(_) => true,
+            Fact::Unmodelled(_) | Fact::UnusedClientSetting => true,
             Fact::Quorum => scope.loses_voters || scope.loses_zones,
             Fact::Zones => scope.loses_zones,
             Fact::Machines => scope.loses_machines,

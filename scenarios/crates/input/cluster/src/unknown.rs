@@ -42,6 +42,8 @@ pub enum Fact {
     Sizes,
     /// The settings of the user's producers or consumers.
     Clients,
+    /// The effect of a setting in a client's file that a scenario's own clients do not use.
+    UnusedClientSetting,
     /// The effect of a setting that the model lacks. A run on Apache's code establishes it.
     Unmodelled(String),
 }

@@ -88,6 +88,9 @@ impl Scenario {
             cluster.review_settings(Some(named));
         }
         crate::check::unmodelled::review_steps_and_clients(self, &mut cluster);
+        if self.source.is_moved {
+            self.review_client_files(&mut cluster);
+        }
         Some(cluster)
     }
 

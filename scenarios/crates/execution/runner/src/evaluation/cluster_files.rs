@@ -23,7 +23,7 @@ pub(crate) fn findings(cluster: &Cluster) -> Vec<Finding> {
     }
     for unknown in &cluster.unknowns {
         let matters = match &unknown.fact {
-            Fact::Settings | Fact::Topic(_) => true,
+            Fact::Settings | Fact::Topic(_) | Fact::UnusedClientSetting => true,
             Fact::Setting(key) => cluster.may_affect_failures(key),
             // A scenario is about the nodes, topics and clients that it names.
             _ => false,

@@ -245,6 +245,21 @@ fn a_scenario_on_the_users_cluster_tests_their_topics_and_settings() {
 }
 
 #[test]
+fn a_client_file_that_disagrees_with_the_scenario_prevents_a_pass() {
+    let scenario = "name = 'gate'\nduration = '10s'
+        clients = [{ id = 'shop', produce = { topic = 'orders', rate = '5/s' } }]
+        expect.finally = ['lost(orders) = 0']
+        cluster = { controllers = 3, brokers = 3, topics = [{ name = 'orders', replication-factor = 3 }] }";
+    for (line, code) in [("acks=1", 2), ("retries=0", 2), ("acks=all", 0), ("client.id=a", 0)] {
+        let files = [("gate.toml", scenario.as_bytes()), ("producer.properties", line.as_bytes())];
+        let directory = project(&files);
+        let command = "run gate.toml --cluster compose.yaml producer.properties";
+        let output = run_in(directory.path(), command);
+        assert_eq!(output.code, Some(code), "{line}\n{}{}", output.out, output.err);
+    }
+}
+
+#[test]
 fn an_error_in_another_service_does_not_stop_an_analysis() {
     let text = compose() + "  cache: { image: 'bitnami/redis:7.2' }\n";
     let directory = project(&[("compose.yaml", text.as_bytes())]);

@@ -85,6 +85,8 @@ pub struct Source {
     pub kafka_versions: StatedVersions,
     /// The topics and settings in the file that those of the user's cluster have replaced.
     pub replaced: Vec<String>,
+    /// Whether the scenario has been moved from its own cluster to the user's.
+    pub(crate) is_moved: bool,
     /// The calls in the user's Rust code that added parts of the scenario.
     call_sites: Vec<CallSite>,
 }
@@ -180,6 +182,7 @@ impl FileContext {
             approximations: self.approximations.take(),
             kafka_versions: self.kafka_versions.take(),
             replaced: Vec::new(),
+            is_moved: false,
             call_sites: self.call_sites.clone(),
         }
     }
