@@ -540,6 +540,11 @@ impl ToleranceMatrix {
         }];
 
         if !unknown.is_empty() {
+            // That admin commands survive a failure says nothing about the user's data.
+            if self.subjects.iter().all(|it| it.is_placeholder || it.kind == SubjectKind::Metadata)
+            {
+                lines.clear();
+            }
             let text = format!("how {unknown} would fare, because their replication is unknown");
             lines.insert(0, (Label::Unknown, text));
         }
