@@ -297,8 +297,8 @@ fn describe_routes(routes: &[Route]) -> Option<String> {
         } else {
             format!("finds {found}")
         };
-        sentences
-            .push(format!("{summary}{link} {from} tries to reach {to} at {address} but {result}."));
+        let at = if address.is_empty() { String::new() } else { format!(" at {address}") };
+        sentences.push(format!("{summary}{link} {from} tries to reach {to}{at} but {result}."));
     }
 
     if !to_self.is_empty() {
