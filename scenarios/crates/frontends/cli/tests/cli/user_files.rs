@@ -267,6 +267,34 @@ fn an_error_in_another_service_does_not_stop_an_analysis() {
 }
 
 #[test]
+fn brokers_with_a_local_zookeeper_share_its_machine_whatever_their_directories() {
+    for (host, has_zookeeper) in [("localhost", true), ("localhost", false), ("0.0.0.0", true)] {
+        let directory = project(&[]);
+        let root = directory.path().join("site");
+        let write = |name: String, text: String| {
+            let path = root.join(name);
+            fs::create_dir_all(path.parent().expect("it has one")).expect("it is created");
+            fs::write(path, text).expect("it is written");
+        };
+        for id in 1..=3 {
+            let text = format!(
+                "broker.id={id}\nlisteners=PLAINTEXT://:909{id}\nlog.dirs=/data/{id}\n\
+                 zookeeper.connect={host}:2181\n"
+            );
+            write(format!("kafka{id}/server.properties"), text);
+        }
+        if has_zookeeper {
+            let text = "dataDir=/data/zk\nclientPort=2181\nadmin.enableServer=false\n";
+            write("zookeeper/zookeeper.properties".to_owned(), text.to_owned());
+        }
+        let output = run_in(directory.path(), "check site");
+        let text = Vec::from_iter(output.out.split_whitespace()).join(" ");
+        assert_has(&text, &["a single cluster with 3 brokers"]);
+        assert!(!has_zookeeper || text.contains("uses 3.5 syntax"), "{text}");
+    }
+}
+
+#[test]
 fn zookeeper_servers_with_one_address_share_a_machine() {
     let directory = project(&[]);
     for id in 1..=3 {

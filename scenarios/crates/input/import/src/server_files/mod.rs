@@ -258,10 +258,19 @@ fn find_shared_host(
         if let Some(neighbour) = neighbours.first() {
             return Some(*neighbour);
         }
-        let (_, place) = files.iter().zip(places).find(|(other, _)| {
-            other.uses_local_zookeeper() && other.file.directory() == directory
-        })?;
-        return Some(*place);
+        let mut local = files.iter().zip(places).filter(|(other, _)| other.uses_local_zookeeper());
+        if let Some((_, place)) =
+            local.clone().find(|(other, _)| other.file.directory() == directory)
+        {
+            return Some(*place);
+        }
+        // Nodes on one machine often have a directory each, but no address of their own.
+        if !addresses.is_empty() {
+            return None;
+        }
+        let ensemble = servers.first().map(|(_, host)| *host);
+        let ensemble = ensemble.filter(|first| servers.iter().all(|(_, host)| host == first));
+        return ensemble.or_else(|| Some(*local.next()?.1)).filter(is_free);
     }
 
     // One directory per machine: `broker01/zoo.cfg` and `broker01/server.properties`.

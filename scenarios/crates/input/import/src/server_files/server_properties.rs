@@ -76,6 +76,14 @@ impl<'s> ServerProperties<'s> {
                     entry.value = format!("{before}{value}{after}");
                 }
             }
+            // Linux connects to the local machine when it is given the wildcard address.
+            if entry.key == "zookeeper.connect" {
+                let servers = entry.value.split(',').map(|server| {
+                    let port = server.trim().strip_prefix("0.0.0.0:");
+                    port.map_or(server.to_owned(), |port| format!("127.0.0.1:{port}"))
+                });
+                entry.value = Vec::from_iter(servers).join(",");
+            }
             true
         });
         Self { file }

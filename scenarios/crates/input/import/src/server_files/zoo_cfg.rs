@@ -126,6 +126,7 @@ impl<'s> ZooCfg<'s> {
         // Only ZooKeeper 3.5 and later have these keys, or a client port in a server line.
         let is_dynamic = file.get("standaloneEnabled").is_some()
             || file.get("reconfigEnabled").is_some()
+            || file.entries.iter().any(|entry| entry.key.starts_with("admin."))
             || server_lines(file).any(|line| line.entry.value.contains(';'));
         let (version, syntax) =
             if is_dynamic { ("3.5", ZooCfgSyntax::V3_5) } else { ("3.4", ZooCfgSyntax::V3_4) };
