@@ -83,7 +83,7 @@ fn add_default_override(importer: &mut Importer<'_>, main: &str) -> Option<usize
     }
     if let Some(listed) = importer.variable("COMPOSE_FILE") {
         if normalize_path(&listed) != file_name(main) {
-            let message = format!("`COMPOSE_FILE` makes Compose read `{listed}`");
+            let message = format!("`COMPOSE_FILE` names `{listed}`, which may change any setting");
             let help = "pass those files, or the output of `docker compose config`";
             importer.unknown(Fact::Settings, &Location::line(main, 1), message, help);
         }
