@@ -133,33 +133,20 @@ impl SourceCluster {
         section.kafka_variant = Some(variant);
         self.cluster = section.build_cluster(self.imported.clone()).expect("it was built before");
         self.share_zones();
+        self.review_release();
     }
 
     /// Records the version number that was requested instead of the cluster's own, so that reports
     /// can say if `model` only approximates it.
     pub fn request_kafka(&mut self, version: &str, model: &KafkaRelease) {
         self.base.source.request_kafka(version, model);
-        self.cluster.review_settings(version.parse().ok());
-        let mut findings = Vec::new();
-        for node in self.cluster.kafka_nodes() {
-            if let Some(error) = node.rejected_setting(version.parse().ok())
-                && let Some(location) =
-                    node.property(&error.key).and_then(|line| line.origin.location())
-            {
-                findings.push(cluster::Finding {
-                    rule: report::finding_code::FindingCode::InvalidListeners,
-                    severity: cluster::Severity::Error,
-                    location: location.clone(),
-                    message: format!(
-                        "{}: Kafka {version} does not start: {}",
-                        node.name, error.message
-                    ),
-                    help: "change the value".to_owned(),
-                    is_simulated: false,
-                });
-            }
+        self.review_release();
+    }
+
+    fn review_release(&mut self) {
+        if let Some(named) = self.base.source.kafka_versions.named() {
+            self.cluster.review_release(named);
         }
-        self.cluster.findings.splice(0..0, findings);
     }
 
     /// The versions in the cluster definition that are simulated as other versions.

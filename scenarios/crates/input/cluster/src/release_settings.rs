@@ -4,8 +4,10 @@
 use broker::config::ConfigError;
 use broker::config::definition::{ReleaseLine, Scope};
 use kafka_wire::release::KafkaRelease;
+use report::finding_code::FindingCode;
+use report::inspect::{Finding, Severity};
 
-use crate::model::{Broker, Property};
+use crate::model::{Broker, Cluster, Property};
 use crate::platform::Version;
 use crate::secrets::MASK;
 
@@ -13,6 +15,33 @@ use crate::secrets::MASK;
 fn line_of(version: Version) -> ReleaseLine {
     let oldest = KafkaRelease::all().next().expect("there are releases");
     ReleaseLine(version.major, version.minor).clamp(oldest.into(), KafkaRelease::LATEST.into())
+}
+
+impl Cluster {
+    /// Reviews the settings for a version that a scenario or an option names instead of the files'.
+    pub fn review_release(&mut self, version: Version) {
+        self.review_settings(Some(version));
+        let mut findings = Vec::new();
+        for node in self.kafka_nodes() {
+            let Some(error) = node.rejected_setting(Some(version)) else { continue };
+            let line = node.property(&error.key);
+            let Some(location) = line.and_then(|line| line.origin.location()) else { continue };
+            if self.errors().chain(&findings).all(|known| known.location != *location) {
+                findings.push(Finding {
+                    rule: FindingCode::InvalidListeners,
+                    severity: Severity::Error,
+                    location: location.clone(),
+                    message: format!(
+                        "{}: Kafka {version} does not start: {}",
+                        node.name, error.message
+                    ),
+                    help: "change the value".to_owned(),
+                    is_simulated: true,
+                });
+            }
+        }
+        self.findings.splice(0..0, findings);
+    }
 }
 
 impl Broker {

@@ -85,7 +85,7 @@ impl Scenario {
             });
         }
         if let Some(named) = self.source.kafka_versions.named() {
-            cluster.review_settings(Some(named));
+            cluster.review_release(named);
         }
         crate::check::unmodelled::review_steps_and_clients(self, &mut cluster);
         if self.source.is_moved {

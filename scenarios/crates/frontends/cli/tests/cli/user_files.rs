@@ -324,3 +324,25 @@ fn an_image_requires_variables_for_a_sasl_or_ssl_listener() {
         assert_has(&output.out, &["K02", variable]);
     }
 }
+
+#[test]
+fn every_command_checks_the_files_against_the_version_of_the_option() {
+    let text = compose().replace("4.4.0", "3.9.0");
+    let settings = format!("{KAFKA_ENV}KAFKA_LOG_SEGMENT_BYTES=100000\n");
+    let directory = project(&[
+        ("compose.yaml", text.as_bytes()),
+        ("kafka.env", settings.as_bytes()),
+        ("topics.txt", TOPICS.replace("replicas=3", "replicas=2").as_bytes()),
+        (
+            "idle.toml",
+            b"name = 'idle'\nduration = '5s'\ncluster = { controllers = 3, brokers = 3 }",
+        ),
+    ]);
+    let what_if = format!("what-if . {GATE}");
+    for command in [&what_if, "plan restart . --no-failures", "run idle.toml --cluster ."] {
+        let output = run_in(directory.path(), &format!("{command} --kafka-version 4.1"));
+        let text = Vec::from_iter(output.out.split_whitespace()).join(" ");
+        assert_eq!(output.code, Some(1), "{command}\n{text}{}", output.err);
+        assert_has(&text, &["Kafka 4.1 does not start"]);
+    }
+}
