@@ -34,6 +34,7 @@ pub use nearest::{did_you_mean, edit_distance, misspelt_key, nearest_names};
 pub use platform::{
     ComposeService, DeploymentStrategy, InvalidVersion, Platform, PlatformKind, Version,
 };
+pub use release_settings::line_of;
 pub use report::inspect::{Finding, IgnoredSetting, Severity};
 pub use report::origin::{Location, Origin};
 pub use size::{parse_data_rate, parse_size};

@@ -12,7 +12,7 @@ use crate::platform::Version;
 use crate::secrets::MASK;
 
 /// Releases outside the table are compared with its nearest end.
-fn line_of(version: Version) -> ReleaseLine {
+pub fn line_of(version: Version) -> ReleaseLine {
     let oldest = KafkaRelease::all().next().expect("there are releases");
     ReleaseLine(version.major, version.minor).clamp(oldest.into(), KafkaRelease::LATEST.into())
 }

@@ -145,3 +145,25 @@ fn a_failed_plan_leads_with_its_fix_and_its_runbook_stops() {
     let runbook = std::fs::read_to_string(directory.path().join("runbook.md")).expect("it exists");
     assert_has(&runbook, &["1. Stop until the plan passes", "Result of skipping this gate"]);
 }
+
+#[test]
+fn a_value_that_kafka_rejects_is_an_error_even_if_the_setting_is_irrelevant() {
+    for (cluster, produce) in [
+        ("kafka-config = { 'num.network.threads' = 0 }", ""),
+        ("kafka-config = { 'socket.send.buffer.bytes' = '1MB' }", ""),
+        ("", ", config = { 'compression.type' = 'bogus' }"),
+    ] {
+        let output = run(cluster, produce, "", "", &[]);
+        assert_eq!(output.code, Some(3), "{cluster}{produce}: {}", flat(&output));
+        assert_has(&flat(&output), &["would not start"]);
+    }
+}
+
+#[test]
+fn a_topic_config_that_the_release_has_removed_is_an_error() {
+    let (_directory, file) = scenario(
+        "name = 'removed'\n[cluster]\ncontrollers = 1\nbrokers = 1
+        topics = [{ name = 't', config = { 'message.format.version' = '2.8' } }]",
+    );
+    assert_has(&flat(&rehearsal(&["check", &file])), &["Unknown topic config name"]);
+}

@@ -2,6 +2,7 @@
 
 use broker::config;
 use broker::config::PROTOCOL_VERSION;
+use broker::config::definition::Scope;
 use broker::mechanism::Mechanisms;
 use cluster::{Broker, Cluster};
 use kafka_client::GroupProtocol;
@@ -552,7 +553,16 @@ fn check_protocols(scenario: &Scenario, cluster: &Cluster, cx: &FileContext) {
 fn check_client_defaults(scenario: &Scenario, cluster: &Cluster, cx: &FileContext) {
     let Some(broker) = cluster.brokers.first() else { return };
     let defaults = &broker.release.client_defaults;
+    let line =
+        scenario.source.kafka_versions.named().map_or(broker.release.into(), cluster::line_of);
     for client in &scenario.clients {
+        for (scope, name, value) in client.work.properties_not_simulated() {
+            if let Some(Err(message)) = scope.definition(name, line).map(|it| it.check(name, value))
+            {
+                cx.error(InvalidClient, &client.id.span, message)
+                    .label("the client would not start");
+            }
+        }
         if let Some(produce) = client.work.producer()
             && defaults.limits_in_flight
             && produce.idempotent.is_none()
@@ -1189,7 +1199,9 @@ impl NameChecker<'_> {
         let section = &self.scenario.cluster_section;
         let mut settings = None;
         for node in cluster.controllers.first().into_iter().chain(cluster.brokers.first()) {
-            match node.config(section.kafka_mechanisms.apply_to(Mechanisms::of(node.release))) {
+            let parsed =
+                node.config(section.kafka_mechanisms.apply_to(Mechanisms::of(node.release)));
+            match parsed.and_then(|parsed| node.rejected_setting(None).map_or(Ok(parsed), Err)) {
                 Ok((config, _)) => settings = Some(config),
                 Err(error) => {
                     let written = section.controller_config.get(&error.key);
@@ -1204,7 +1216,18 @@ impl NameChecker<'_> {
         }
 
         let Some(settings) = settings else { return };
+        let named = self.scenario.source.kafka_versions.named();
+        let line = named.map_or(settings.release.into(), cluster::line_of);
         for topic in &section.topics {
+            let is_missing = |key: &&String| {
+                config::topic_keys().all(|modelled| modelled != *key)
+                    && Scope::Topic.setting(key).is_some_and(|it| it.in_release(line).is_none())
+            };
+            if let Some(key) = topic.config.keys().find(is_missing) {
+                let message = format!("Unknown topic config name: {key}");
+                let report = self.cx.error(InvalidConfigValue, &topic.span, message);
+                report.label("this Kafka release would reject the topic");
+            }
             // Only Kafka can validate the configs that the model does not have.
             if topic.config.keys().all(|key| config::topic_keys().any(|valid| valid == key))
                 && let Err(why) = settings.topic_defaults.with_overrides(&topic.config)
