@@ -10,7 +10,7 @@ use crate::file_kind::{FileKind, by_name, detect_kind};
 use crate::project::Project;
 use crate::{READER, Source, file_error, join_names, outside_error, read_error};
 
-const EXTENSIONS: [&str; 6] = ["cfg", "properties", "tf", "txt", "yaml", "yml"];
+const EXTENSIONS: [&str; 7] = ["cfg", "out", "properties", "tf", "txt", "yaml", "yml"];
 const ENTRIES_MAX: usize = 10_000;
 
 /// Reads the files that describe a cluster, its topics or its clients. Planned changes are left
@@ -28,7 +28,7 @@ pub(super) fn read_directory(
 
     let mut sources = Vec::new();
     let mut compose_files = Vec::new();
-    for file in candidates(directory, compose.is_none())? {
+    for file in candidates(directory)? {
         if let Some(outside) = project.location_outside(&file) {
             return Err(outside_error(directory, &outside).into());
         }
@@ -65,7 +65,7 @@ pub(super) fn read_directory(
 }
 
 /// The files with one of the [`EXTENSIONS`], sorted. Hidden entries are skipped.
-fn candidates(root: &Path, is_recursive: bool) -> Result<Vec<PathBuf>, Box<Diagnostic>> {
+fn candidates(root: &Path) -> Result<Vec<PathBuf>, Box<Diagnostic>> {
     let mut files = Vec::new();
     let mut directories = vec![root.to_owned()];
     let mut entries = 0;
@@ -85,7 +85,7 @@ fn candidates(root: &Path, is_recursive: bool) -> Result<Vec<PathBuf>, Box<Diagn
                 continue;
             }
             if path.is_dir() {
-                directories.extend(is_recursive.then_some(path));
+                directories.push(path);
             } else if path.is_file() && EXTENSIONS.contains(&extension) {
                 files.push(path);
             }

@@ -166,8 +166,10 @@ fn hash(text: &str) -> String {
 
 /// Loads each scenario separately. All other files together define one cluster.
 fn load_scenarios(args: &SweepArgs) -> Result<(TargetArgs, Vec<LoadedScenario>), CommandError> {
-    let (files, scenarios): (Vec<_>, Vec<_>) =
-        args.files.iter().partition(|file| has_cluster_extension(Path::new(file)));
+    let (files, scenarios): (Vec<_>, Vec<_>) = args.files.iter().partition(|file| {
+        let path = Path::new(file);
+        has_cluster_extension(path) || path.is_dir()
+    });
     let files = files.into_iter().map(PathBuf::from).collect();
     let mut target = TargetArgs::new(files, args.import.clone());
     target.kafka_versions.clone_from(&args.kafka_versions);

@@ -346,3 +346,19 @@ fn every_command_checks_the_files_against_the_version_of_the_option() {
         assert_has(&text, &["Kafka 4.1 does not start"]);
     }
 }
+
+#[test]
+fn nothing_in_a_compose_project_is_dropped() {
+    let isolated = "services: { k3: { network_mode: none } }";
+    for (name, text, code) in [
+        ("dump/topics.out", TOPICS, 1),
+        ("app/producer.properties", "acks=1", 1),
+        ("compose.override.yaml", isolated, 2),
+    ] {
+        let directory = project(&[(name, text.as_bytes())]);
+        let output = run_in(directory.path(), &format!("what-if . {GATE}"));
+        assert_eq!(output.code, Some(code), "{name}\n{}{}", output.out, output.err);
+    }
+    let directory = project(&[]);
+    assert_eq!(run_in(directory.path(), "sweep . --seeds 1..1").code, Some(0));
+}

@@ -26,7 +26,12 @@ pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Servic
             None if name.starts_with("x-") => Some(EXTENSION),
             None => None,
         };
+        let is_isolated =
+            name == "network_mode" && !matches!(single_word(value), "host" | "bridge" | "default");
         match reason {
+            _ if is_isolated && service.is_deployed() => {
+                super::outside_subset(importer, &key.span, "this `network_mode`");
+            }
             Some("read") => {}
             Some("unknown") if service.is_deployed() => {
                 super::outside_subset(importer, &key.span, &format!("`{name}`"));
