@@ -24,7 +24,7 @@ const MODELLED: [&str; 19] = [
 ];
 
 /// Valid ZooKeeper keys that are not modelled. Some exist only since 3.5 or 3.6.
-const NOT_MODELLED: [&str; 38] = [
+const NOT_MODELLED: [&str; 39] = [
     "DigestAuthenticationProvider.superDigest",
     "X509AuthenticationProvider.superUser",
     "client.portUnification",
@@ -57,6 +57,7 @@ const NOT_MODELLED: [&str; 38] = [
     "secureClientPortAddress",
     "serverCnxnFactory",
     "serverCnxnSocket",
+    "sessionRequireClientSASLAuth",
     "skipACL",
     "snapSizeLimitInKb",
     "sslQuorum",

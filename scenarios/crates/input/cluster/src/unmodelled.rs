@@ -12,6 +12,8 @@ use crate::platform::Version;
 use crate::unknown::{Fact, Unknown};
 
 const UNCLASSIFIED: &str = "its effect has not been assessed";
+/// The default of `jute.maxbuffer`.
+const ZOOKEEPER_PACKET_BYTES_MAX: u64 = 0xf_ffff;
 
 /// Why the model cannot honour a setting with this value. `None` if it is modelled or irrelevant,
 /// if the value is the default, or if Kafka itself would ignore it.
@@ -75,7 +77,10 @@ fn of_class(key: Option<&ConfigKey>) -> Option<&'static str> {
 fn zookeeper_limitation(line: &Property) -> Option<&'static str> {
     let key = keys::ZOOKEEPER_KEYS.iter().find(|key| key.name == line.key)?;
     let is_default = key.default_value(VersionGroup::Newer).is_value(line.value.trim());
-    of_class(Some(key)).filter(|_| !is_default)
+    // No simulated request reaches the default size limit.
+    let is_raised = key.name == "jute.maxbuffer"
+        && line.value.trim().parse::<u64>().is_ok_and(|bytes| bytes >= ZOOKEEPER_PACKET_BYTES_MAX);
+    of_class(Some(key)).filter(|_| !is_default && !is_raised)
 }
 
 impl Cluster {

@@ -10,7 +10,7 @@ use super::{
 };
 
 pub const TITLE: &str = "Fault-tolerance analysis";
-const UNKNOWN_SETTING: &str = "this result assumes a value for a setting that is unknown.";
+const UNKNOWN_SETTING: &str = "a setting is unknown or not modelled; see the notes.";
 pub(super) const USE_ALL: &str = " (use --all to list them)";
 /// The maximum number of affected topics to list per failure, unless `--all` is given.
 const LISTED_IMPACTS_MAX: usize = 15;
