@@ -167,8 +167,7 @@ pub fn rehearse(
 
     report.review_unknown_times();
     // The runbook's own tool may be safe where the one that the verdict is about is not.
-    let findings = &report.findings;
-    if !(findings.blockers.is_empty() && report.states.impacts.is_empty()) {
+    if report.tools.last().is_some_and(|own| !report.is_safe_with(&own.outcome)) {
         report.runbook.stop_until_fixed(&report.states.fixes);
     }
     if options.injects_failures && report.fault_free().stops.is_none() {

@@ -77,14 +77,18 @@ impl OperationReport {
 
     /// The verdict, which does not depend on the runs with an injected failure.
     pub fn verdict(&self) -> Verdict {
-        let Findings { blockers, data_loss, inconclusive, .. } = &self.findings;
-        let is_safe = blockers.is_empty()
+        Verdict::of(!self.is_safe_with(self.fault_free()), !self.findings.inconclusive.is_empty())
+    }
+
+    /// Whether nothing speaks against the operation, if this is its fault-free run.
+    pub(crate) fn is_safe_with(&self, fault_free: &TrialOutcome) -> bool {
+        let Findings { blockers, data_loss, .. } = &self.findings;
+        blockers.is_empty()
             && data_loss.is_empty()
             && self.states.impacts.is_empty()
             && self.states.lost_tolerance.is_empty()
             && self.capacity.first_problem().is_none()
-            && self.fault_free().is_safe();
-        Verdict::of(!is_safe, !inconclusive.is_empty())
+            && fault_free.is_safe()
     }
 
     /// Reports how the result depends on the catch-up time and the DNS cache, if they are unknown.

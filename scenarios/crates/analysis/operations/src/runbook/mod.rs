@@ -50,7 +50,8 @@ impl Runbook {
     pub(crate) fn stop_until_fixed(&mut self, fixes: &[Fix]) {
         let mut instructions = vec![Instruction::text(
             "The next steps would cause the problems above, and their gates would not prevent it. \
-             Fix those problems, describe the cluster again, and run `rehearsal plan` again.",
+             Fix those problems, describe the cluster again, and run `rehearsal plan` again. Skip \
+             this step only if you intend them.",
         )];
         for fix in fixes {
             instructions.push(Instruction::text(format!("Fix: {}.", fix.change)));
