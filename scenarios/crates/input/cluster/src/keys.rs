@@ -3,6 +3,8 @@
 
 use std::sync::LazyLock;
 
+use broker::config;
+use broker::config::definition::Scope;
 use machine::SortedMap;
 use report::inspect::Modelled;
 
@@ -65,9 +67,17 @@ impl ConfigKey {
     }
 }
 
-/// The rows for broker settings. A name that ends in a dot is a prefix.
-pub static KAFKA_KEYS: LazyLock<Vec<ConfigKey>> =
-    LazyLock::new(|| parse_table(include_str!("keys/kafka.txt"), false));
+/// The rows for broker settings. A name that ends in a dot is a prefix, and also gives a row to
+/// each setting below it that the broker does not read.
+pub static KAFKA_KEYS: LazyLock<Vec<ConfigKey>> = LazyLock::new(|| {
+    let mut rows = parse_table(include_str!("keys/kafka.txt"), false);
+    let written = by_name(&rows);
+    for name in Scope::Broker.names().filter(|name| !config::is_listed_key(name)) {
+        let prefix = most_specific(&written, name).filter(|row| row.name != name);
+        rows.extend(prefix.map(|row| ConfigKey { name, ..*row }));
+    }
+    rows
+});
 
 /// The ZooKeeper settings, excluding `server.N` lines.
 pub static ZOOKEEPER_KEYS: LazyLock<Vec<ConfigKey>> =
