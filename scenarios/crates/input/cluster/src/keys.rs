@@ -180,7 +180,17 @@ mod tests {
 
     /// What a simulated broker makes of a setting, without the text that it keeps for clients.
     fn broker(release: &'static KafkaRelease, key: &str, value: &str) -> Option<KafkaConfig> {
-        let required = if release.has_kraft() && !key.starts_with("zookeeper.") {
+        let required = if key.ends_with("migration.min.batch.size") {
+            &[
+                ("process.roles", "controller"),
+                ("node.id", "7"),
+                ("controller.quorum.voters", "7@a:2"),
+                ("controller.listener.names", "CONTROLLER"),
+                ("listeners", "CONTROLLER://a:2"),
+                ("zookeeper.connect", "zk:2181"),
+                ("zookeeper.metadata.migration.enable", "true"),
+            ][..]
+        } else if release.has_kraft() && !key.starts_with("zookeeper.") {
             &[
                 ("process.roles", "broker,controller"),
                 ("node.id", "7"),
@@ -219,7 +229,13 @@ mod tests {
                 };
                 let Some(value) = values.iter().rfind(is_valid) else { continue };
                 let plain = broker(release, name, definition.default.unwrap_or_default());
-                let is_honoured = plain.is_none() || broker(release, name, value) != plain;
+                // An upper bound has an effect only once another setting exceeds it.
+                let is_bound = definition.config_type == ConfigType::Int && name.contains(".max.");
+                let is_honoured = plain.is_none()
+                    || broker(release, name, value) != plain
+                    || is_bound
+                        && broker(release, name, "3").is_none()
+                        && definition.check(name, "3").is_ok();
                 let is_explained = kafka_key(name).is_some_and(|key| {
                     matches!(key.class, Class::Irrelevant | Class::PartlyModelled)
                 });

@@ -53,6 +53,9 @@ fn broker_limitation(
     let is_modelled_value = match name {
         // A release ignores the settings that it has removed, or does not have yet.
         _ if !is_defined && (key.is_none() || config::is_listed_key(name)) => true,
+        "group.coordinator.rebalance.protocols" if !value.to_lowercase().contains("classic") => {
+            return Some("the classic protocol is always enabled");
+        }
         "replica.selector.class" => value.ends_with(".RackAwareReplicaSelector"),
         "group.consumer.assignors" => value.split(',').all(config::is_built_in_assignor),
         // Leader epochs need message format v2.
