@@ -34,15 +34,6 @@ fn a_cluster_with_an_error_exits_1() {
 }
 
 #[test]
-fn a_directory_is_rejected_with_a_hint() {
-    for name in ["check", "what-if"] {
-        let output = rehearsal(&[name, "scenarios/clusters/ansible-three/"]);
-        assert_eq!((output.code, output.out.as_str()), (Some(3), ""), "{name}");
-        assert_has(&output.err, &["is a directory", "pass the configuration files in it"]);
-    }
-}
-
-#[test]
 fn brokers_in_separate_clusters_are_not_told_to_lower_the_replication_factor_first() {
     let output = rehearsal(&["check", "scenarios/clusters/chroots/docker-compose.yml"]);
     assert_has(&output.out, &["warning K14", "if all brokers should form one cluster, fix that"]);

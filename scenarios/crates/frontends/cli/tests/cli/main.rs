@@ -451,7 +451,7 @@ fn up_reports_startup_errors() {
 fn oversized_and_zero_duration_scenarios_are_rejected() {
     let output = rehearsal(&["run", "/dev/zero"]);
     assert_eq!(output.code, Some(3));
-    assert_has(&output.err, &["`/dev/zero` is larger than 1024 KiB"]);
+    assert_has(&output.err, &["`/dev/zero`: the file is larger than 1 MiB"]);
     let text = "name = \"nothing\"\nduration = \"0s\"\n[cluster]\nzookeeper = 1\n";
     let (_directory, file) = scenario(text);
     let output = rehearsal(&["run", &file]);

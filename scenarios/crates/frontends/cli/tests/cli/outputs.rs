@@ -101,7 +101,7 @@ const TEST_INPUTS: &[&str] = &["compose.yml", ".env", "program.sh"];
 const HTML: Output = Output::File("<!doctype html>");
 const XML: Output = Output::File("<?xml");
 const MARKDOWN: Output = Output::File("#");
-const TOML: Output = Output::File("name");
+const TOML: Output = Output::File("format");
 const RUNBOOK: Output = Output::DirectoryWithoutRun("runbook.md");
 
 const ROWS: &[Row] = &[

@@ -209,7 +209,8 @@ fn a_directory_stands_for_its_cluster_files() {
         // The first line repeats the arguments.
         let findings = |files| {
             let output = run_in(directory.path(), &format!("check {files}"));
-            (output.code, output.out.split_once("\n\n").map(|(_, rest)| rest.to_owned()))
+            let rest = output.out.split_once("\n\n").map(|(_, rest)| rest.replace("./", ""));
+            (output.code, rest)
         };
         assert!(findings(name).1.is_some());
         assert_eq!(findings(name), findings(files));
