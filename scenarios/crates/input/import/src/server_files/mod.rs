@@ -168,7 +168,11 @@ fn place_zookeepers<'s>(
         }
 
         let shared = servers.iter().find(|(other, _)| match config.address() {
-            Some(address) => other.address().is_some_and(|its| its.eq_ignore_ascii_case(address)),
+            // Servers with the same id read the same line, which is wrong for one of them.
+            Some(address) => {
+                other.address().is_some_and(|its| its.eq_ignore_ascii_case(address))
+                    && other.id() != config.id()
+            }
             // Loopback addresses work only if the whole ensemble is on one machine.
             None => {
                 let is_same_directory = other.file.directory() == config.file.directory();

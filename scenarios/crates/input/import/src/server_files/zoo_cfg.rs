@@ -114,9 +114,13 @@ impl<'s> ZooCfg<'s> {
         }
     }
 
+    pub fn id(&self) -> Option<&str> {
+        Some(self.myid.as_ref()?.value.as_str())
+    }
+
     /// The address in the server's own `server.N` line.
     pub fn address(&self) -> Option<&str> {
-        let id = self.myid.as_ref()?.value.as_str();
+        let id = self.id()?;
         let host = server_lines(&self.file).find(|line| line.id == id)?.host;
         if is_loopback(host) || is_wildcard(host) { None } else { Some(host) }
     }
