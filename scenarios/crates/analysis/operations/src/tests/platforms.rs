@@ -150,7 +150,7 @@ fn a_setting_is_reviewed_as_well_as_rolled() {
         ("default.replication.factor", "3", Pass, "changes no existing topic"),
         ("ssl.keystore.location", "/new.jks", Inconclusive, "is not simulated"),
         ("compression.type", "uncompressed", Inconclusive, "are not checked"),
-        ("log.message.timestamp.before.max.ms", "0", Inconclusive, "the value and the effect"),
+        ("log.message.timestamp.before.max.ms", "0", Fail, "causes an outage for sales"),
         ("log.cleaner.threads", "-1", Inconclusive, "the value and the effect"),
         ("max.connections", "1", Inconclusive, "the value and the effect"),
         ("transaction.max.timeout.ms", "1000", Inconclusive, "more restrictive"),

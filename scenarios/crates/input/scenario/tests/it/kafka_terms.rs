@@ -79,13 +79,13 @@ fn a_real_client_property_without_effect_is_reported_and_an_unknown_one_is_an_er
             format!("[[clients]]\nid = 'p'\nproduce = {{ topic = 't', config = {config} }}");
         source("controllers = 3", &client)
     };
-    let config = "{ 'max.request.size' = 200, 'linger.ms' = 7, 'ssl.key.password' = 'hunter2' }";
+    let config = "{ 'send.buffer.bytes' = 200, 'linger.ms' = 7, 'ssl.key.password' = 'hunter2' }";
     let (_, approximations) = model_and_approximations(&with(config));
     assert!(approximations.iter().any(|text| text.ends_with("simulation: ssl.key.password")));
     let saved = good(&with(config)).to_toml();
-    assert!(saved.contains(r#"config = { "max.request.size" = 200 }"#), "{saved}");
+    assert!(saved.contains(r#"config = { "send.buffer.bytes" = 200 }"#), "{saved}");
     assert_eq!(good(&saved), good(&with(config)));
-    assert!(errors(&with("{ 'max.request.size' = 'x' }")).contains("must be an integer"));
+    assert!(errors(&with("{ 'send.buffer.bytes' = 'x' }")).contains("Not a number"));
     assert!(good(&with(config)).to_toml().contains("linger = \"0.007s\""));
     assert!(errors(&with("{ 'compresion.type' = 'lz4' }")).contains("`compression.type`"));
     let (_, approximations) = model_and_approximations(&with("{ 'group.id' = 'g' }"));
