@@ -40,7 +40,8 @@ public final class DumpConfigDefs {
                 if (field.getName().endsWith("configDef") || field.getName().equals("CONFIG")) {
                     field.setAccessible(true);
                     boolean isStatic = Modifier.isStatic(field.getModifiers());
-                    return (ConfigDef) field.get(isStatic ? null : owner.getField("MODULE$").get(null));
+                    Object instance = isStatic ? null : owner.getField("MODULE$").get(null);
+                    return (ConfigDef) field.get(instance);
                 }
             }
         }
@@ -63,9 +64,11 @@ public final class DumpConfigDefs {
             return words.isEmpty() ? NONE : String.join(",", words);
         }
         // Kafka 2.3 does not have this class.
-        if (validator != null && validator.getClass().getName().endsWith("$CaseInsensitiveValidString")) {
+        if (validator != null
+                && validator.getClass().getName().endsWith("$CaseInsensitiveValidString")) {
             Collection<?> values = (Collection<?>) read(validator, "validStrings");
-            return "~" + String.join(",", new TreeSet<>(values.stream().map(String::valueOf).toList()));
+            var names = new TreeSet<>(values.stream().map(String::valueOf).toList());
+            return "~" + String.join(",", names);
         }
         return NONE;
     }
