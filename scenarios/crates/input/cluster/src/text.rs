@@ -6,14 +6,23 @@ use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 
 /// Why a file gave no text.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReadError {
-    #[error("no such file")]
     Absent,
     /// The file exists, or may exist. The text is the cause.
-    #[error("{0}")]
     Unreadable(String),
 }
+
+impl std::fmt::Display for ReadError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Absent => "no such file",
+            Self::Unreadable(cause) => cause,
+        })
+    }
+}
+
+impl std::error::Error for ReadError {}
 
 impl From<io::Error> for ReadError {
     fn from(error: io::Error) -> Self {
