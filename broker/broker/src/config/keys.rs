@@ -15,7 +15,7 @@ pub(crate) struct BrokerConfigKey {
 }
 
 impl BrokerConfigKey {
-    /// `None` for null. A release that lacks the key behaves as with the default of the nearest one.
+    /// `None` for null. A release that lacks the key has the default of the nearest one.
     /// Kafka 4 has made `node.id` and `process.roles` required; their former defaults mean unset.
     pub(crate) fn default(&self, release: &KafkaRelease) -> Option<&'static str> {
         self.setting.nearest(release.into()).default.or(self.setting.oldest().default)

@@ -46,10 +46,6 @@ fn broker_limitation(
     is_defined: bool,
 ) -> Option<&'static str> {
     let key = keys::kafka_key(name);
-    let is_older_than = |major, minor| {
-        let version = value.split('-').next().and_then(|number| number.parse::<Version>().ok());
-        version.is_some_and(|version| !version.is_at_least(major, minor))
-    };
     let is_modelled_value = match name {
         // A release ignores the settings that it has removed, or does not have yet.
         _ if !is_defined && (key.is_none() || config::is_listed_key(name)) => true,
@@ -61,9 +57,13 @@ fn broker_limitation(
         // Leader epochs need message format v2.
         "log.message.format.version" => !value.starts_with("0.") || value.starts_with("0.11"),
         PROTOCOL_VERSION => {
-            let [major, minor, _] = release.first_version().max([2, 3, 0]);
+            let version = value.split('-').next().and_then(|number| number.parse::<Version>().ok());
+            let needs_older_model = version.is_some_and(|version| {
+                let model = KafkaRelease::for_version(version.table_key());
+                !version.is_at_least(2, 3) || ReleaseLine::from(model) < release.into()
+            });
             let modelled = ProtocolVersion::parse(value).and_then(ProtocolVersion::release);
-            modelled.is_some() || !value.starts_with("0.") && !is_older_than(major, minor)
+            modelled.is_some() || !value.starts_with("0.") && !needs_older_model
         }
         _ if config::is_modelled_key(name, release) && !config::is_only_validated(name) => true,
         _ => return of_class(key),
@@ -88,8 +88,8 @@ fn zookeeper_limitation(line: &Property) -> Option<&'static str> {
 
 impl Cluster {
     /// Records a [`Fact::Unmodelled`] for each setting of a node or a topic that needs one, instead
-    /// of those that were recorded before. `named` is the Kafka version that a scenario or an option
-    /// names, if any.
+    /// of those that were recorded before. `named` is the Kafka version that a scenario or an
+    /// option names, if any.
     pub fn review_settings(&mut self, named: Option<Version>) {
         self.unknowns.retain(|unknown| !matches!(unknown.fact, Fact::Unmodelled(_)));
         let mut found = Vec::new();

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use report::origin::Location;
 
-use crate::compose::outside_subset;
+use crate::compose_subset::outside_subset;
 use crate::expansion::Expansion;
 use crate::importer::{Importer, Lookup, join_path};
 use crate::interpolate::interpolate;

@@ -23,6 +23,7 @@ mod clients;
 mod command_line;
 mod compose;
 mod compose_import;
+mod compose_subset;
 mod conflicts;
 mod connect_string;
 mod declared;

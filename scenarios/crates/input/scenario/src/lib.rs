@@ -35,6 +35,7 @@
 
 pub mod application;
 pub mod build;
+mod built_cluster;
 mod check;
 mod clients;
 mod cluster;
@@ -54,6 +55,7 @@ pub mod stored_format;
 mod syntax;
 pub mod target_cluster;
 mod timeline;
+mod user_cluster;
 
 pub use timeline::request::RequestApi;
 pub use timeline::verbs::VERBS;

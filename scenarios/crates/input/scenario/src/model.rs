@@ -1,13 +1,12 @@
 //! The in-memory representation of a scenario.
 
 use cluster::Cluster;
-use kafka_wire::topic_names;
 use machine::{Duration, SortedMap};
 
 use crate::application::Application;
 use crate::clients::client::ClientEntry;
 use crate::clients::java::JavaProgram;
-use crate::cluster::section::{self as cluster_section, ClusterSection};
+use crate::cluster::section::ClusterSection;
 use crate::expect::Expectations;
 use crate::syntax::file_context::{Located, Source};
 use crate::timeline::action::ActionKind;
@@ -64,36 +63,6 @@ pub struct SavedBy {
 pub(crate) const FORMAT: u64 = 1;
 
 impl Scenario {
-    /// Builds the cluster to run on: the imported cluster if given, otherwise the inline one, with
-    /// this scenario's versions and settings applied. Returns `None` if the scenario names cluster
-    /// files but `imported` is `None`.
-    pub fn build_cluster(&self, imported: Option<Cluster>) -> Option<Cluster> {
-        if imported.is_none() && self.has_only_guests() {
-            return Some(Cluster::default());
-        }
-        let mut cluster = self.cluster_section.build_cluster(imported)?;
-        for nodes in self.hosts.values() {
-            cluster_section::share_zone(&mut cluster, nodes.iter().map(|node| node.as_str()));
-        }
-        if let Some(application) = &self.application
-            && let Some(others) = &application.results.other_topics
-        {
-            cluster.topics.retain(|topic| {
-                others.iter().any(|other| topic.name == *other)
-                    || topic_names::is_internal(&topic.name)
-                    || application.topics().any(|own| topic.name == own)
-            });
-        }
-        if let Some(named) = self.source.kafka_versions.named() {
-            cluster.review_release(named);
-        }
-        crate::check::unmodelled::review_steps_and_clients(self, &mut cluster);
-        if self.source.is_moved {
-            self.review_client_files(&mut cluster);
-        }
-        Some(cluster)
-    }
-
     /// The `java` clients, with their ids.
     pub fn java_clients(&self) -> impl Iterator<Item = (&Located<String>, &JavaProgram)> {
         self.clients.iter().filter_map(|client| Some((&client.id, client.work.java()?)))

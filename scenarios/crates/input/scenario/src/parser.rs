@@ -29,8 +29,8 @@ pub fn parse(source: &str, file: &str) -> Result<Scenario, Vec<Diagnostic>> {
     parse_changed(source, file, &[], None, None)
 }
 
-/// Like [`parse`], for a run on `imported` if there is one: see [`Scenario::yield_to`]. The scenario
-/// may use the topics of that cluster without defining them.
+/// Like [`parse`], for a run on `imported` if there is one: see [`Scenario::yield_to`]. The
+/// scenario may use the topics of that cluster without defining them.
 pub fn parse_for(
     source: &str,
     file: &str,

@@ -30,6 +30,7 @@ use crate::error::CommandError;
 const SEEDS_PER_JOB: usize = 20;
 /// A job is redelivered to another worker after this time without progress.
 const ACK_WAIT: Duration = Duration::from_secs(30);
+const THREADS_MAX: i64 = 1 << 20;
 /// The JetStream deduplication window, which keeps a result from being counted twice.
 const DUPLICATE_WINDOW: Duration = Duration::from_secs(7 * 24 * 3600);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -164,4 +165,3 @@ async fn read_results(log: &Stream, count: usize) -> Result<Vec<SweptRun>> {
     }
     Ok(runs)
 }
-const THREADS_MAX: i64 = 1 << 20;

@@ -144,7 +144,11 @@ fn read_env_files(
         let full_name = importer.resolve_path(&name);
         if let Some(text) = importer.read(&full_name) {
             if let Some(format) = file.get("format") {
-                super::outside_subset(importer, &format.span, "`format` of an `env_file`");
+                crate::compose_subset::outside_subset(
+                    importer,
+                    &format.span,
+                    "`format` of an `env_file`",
+                );
             }
             read_env_file(importer, (service, node), &full_name, &text, variables);
             continue;

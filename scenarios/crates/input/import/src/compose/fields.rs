@@ -30,11 +30,11 @@ pub(super) fn check_service_fields(importer: &mut Importer<'_>, service: &Servic
             name == "network_mode" && !matches!(single_word(value), "host" | "bridge" | "default");
         match reason {
             _ if is_isolated && service.is_deployed() => {
-                super::outside_subset(importer, &key.span, "this `network_mode`");
+                crate::compose_subset::outside_subset(importer, &key.span, "this `network_mode`");
             }
             Some("read") => {}
             Some("unknown") if service.is_deployed() => {
-                super::outside_subset(importer, &key.span, &format!("`{name}`"));
+                crate::compose_subset::outside_subset(importer, &key.span, &format!("`{name}`"));
             }
             Some(reason) if service.is_deployed() => {
                 importer.ignore(&service.name, name, single_word(value), &key.span, reason);

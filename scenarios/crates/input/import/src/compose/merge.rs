@@ -10,8 +10,8 @@ use report::finding_code::FindingCode;
 use report::inspect::Severity::Information;
 use report::origin::Location;
 
-use super::outside_subset;
 use crate::Source;
+use crate::compose_subset::outside_subset;
 use crate::importer::{Importer, file_name, join_names, join_path, normalize_path};
 use crate::interpolate::text_of;
 use crate::yaml::{YamlEntry, YamlKey, YamlNode, YamlValue};

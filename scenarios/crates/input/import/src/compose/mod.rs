@@ -13,13 +13,13 @@ mod relations;
 use std::ops::Range;
 use std::rc::Rc;
 
-use cluster::{Container, Fact};
+use cluster::Container;
 use report::finding_code::FindingCode;
 use report::inspect::Severity::Warning;
 
 use super::command_line::CommandLine;
 use super::image::{Image, ImageSoftware};
-use super::importer::{FindingPlace, Importer, Located};
+use super::importer::{Importer, Located};
 use super::interpolate::{empty_variable, field_text, located_field};
 use super::startup::{ContainerSpec, Mount, Startup, Variable};
 use super::yaml::{YamlKey, YamlNode};
@@ -92,13 +92,6 @@ impl Service {
     pub fn is_deployed(&self) -> bool {
         self.has_server() && self.inactive.is_none()
     }
-}
-
-/// Records that the project uses a part of Compose that is not evaluated here. It could change any
-/// setting.
-pub(super) fn outside_subset(importer: &mut Importer<'_>, place: &impl FindingPlace, what: &str) {
-    let message = format!("{what} is not evaluated, and may change any setting");
-    importer.unknown(Fact::Settings, place, message, "pass the output of `docker compose config`");
 }
 
 /// Reads all services. Anything that Compose rejects is added to `importer.errors`.

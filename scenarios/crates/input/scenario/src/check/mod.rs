@@ -7,5 +7,4 @@ pub(crate) mod names;
 pub(crate) mod references;
 pub(crate) mod step_times;
 pub(crate) mod time_checks;
-pub(crate) mod unmodelled;
 pub(crate) mod validation;

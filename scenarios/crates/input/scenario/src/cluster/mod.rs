@@ -7,6 +7,5 @@ pub mod mechanisms;
 pub mod quorum_changes;
 pub mod section;
 pub(crate) mod topic;
-mod user_cluster;
 pub mod versions;
 pub mod zoo_cfg;

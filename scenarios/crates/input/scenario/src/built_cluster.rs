@@ -1,15 +1,49 @@
-//! Finds the settings in a scenario's steps and clients that the model lacks.
+//! Builds the cluster that a scenario runs on, with the settings that the model lacks.
 
 use broker::config::definition::Scope;
 use cluster::Cluster;
 use cluster::unmodelled::limitation;
+use kafka_wire::topic_names;
 
 use crate::Scenario;
 use crate::clients::client::{ClientWorkload, MAX_REQUEST_SIZE};
+use crate::cluster::section as cluster_section;
 use crate::timeline::admin::AdminToolCommand;
 
+impl Scenario {
+    /// Builds the cluster to run on: the imported cluster if given, otherwise the inline one, with
+    /// this scenario's versions and settings applied. Returns `None` if the scenario names cluster
+    /// files but `imported` is `None`.
+    pub fn build_cluster(&self, imported: Option<Cluster>) -> Option<Cluster> {
+        if imported.is_none() && self.has_only_guests() {
+            return Some(Cluster::default());
+        }
+        let mut cluster = self.cluster_section.build_cluster(imported)?;
+        for nodes in self.hosts.values() {
+            cluster_section::share_zone(&mut cluster, nodes.iter().map(|node| node.as_str()));
+        }
+        if let Some(application) = &self.application
+            && let Some(others) = &application.results.other_topics
+        {
+            cluster.topics.retain(|topic| {
+                others.iter().any(|other| topic.name == *other)
+                    || topic_names::is_internal(&topic.name)
+                    || application.topics().any(|own| topic.name == own)
+            });
+        }
+        if let Some(named) = self.source.kafka_versions.named() {
+            cluster.review_release(named);
+        }
+        review_steps_and_clients(self, &mut cluster);
+        if self.source.is_moved {
+            self.review_client_files(&mut cluster);
+        }
+        Some(cluster)
+    }
+}
+
 /// Continues [`Cluster::review_settings`].
-pub(crate) fn review_steps_and_clients(scenario: &Scenario, cluster: &mut Cluster) {
+fn review_steps_and_clients(scenario: &Scenario, cluster: &mut Cluster) {
     let Some(release) = cluster.brokers.first().map(|broker| broker.release) else { return };
     let mut settings: Vec<(Scope, &str, &str)> = Vec::new();
     for change in scenario.steps.iter().flat_map(|step| &step.action.change) {
