@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 
 use broker::config;
 use broker::config::definition::Scope;
+use kafka_wire::release::KafkaRelease;
 use machine::SortedMap;
 use report::inspect::Modelled;
 
@@ -16,6 +17,8 @@ pub struct ConfigKey {
     /// The default value for each [`VersionGroup`]; only for ZooKeeper.
     defaults: [DefaultValue; 2],
     pub class: Class,
+    /// Whether the row is derived from that of a prefix, so that nobody has assessed its values.
+    pub is_from_prefix: bool,
     /// What is not simulated, or why that is irrelevant; empty if the setting is fully supported.
     pub limitation: &'static str,
 }
@@ -72,9 +75,10 @@ impl ConfigKey {
 pub static KAFKA_KEYS: LazyLock<Vec<ConfigKey>> = LazyLock::new(|| {
     let mut rows = parse_table(include_str!("keys/kafka.txt"), false);
     let written = by_name(&rows);
-    for name in Scope::Broker.names().filter(|name| !config::is_listed_key(name)) {
+    let is_read = |name| KafkaRelease::all().any(|release| config::is_modelled_key(name, release));
+    for name in Scope::Broker.names().filter(|name| !is_read(name)) {
         let prefix = most_specific(&written, name).filter(|row| row.name != name);
-        rows.extend(prefix.map(|row| ConfigKey { name, ..*row }));
+        rows.extend(prefix.map(|row| ConfigKey { name, is_from_prefix: true, ..*row }));
     }
     rows
 });
@@ -136,6 +140,7 @@ fn parse_key(mut rest: &'static str, has_defaults: bool) -> Option<ConfigKey> {
         affects_failures: name.starts_with('*'),
         defaults: [older, newer].map(parse_default),
         class,
+        is_from_prefix: false,
         limitation: rest.trim(),
     })
 }

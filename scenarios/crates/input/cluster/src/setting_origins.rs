@@ -187,7 +187,8 @@ fn settings_group(nodes: &[NodeSettings<'_>]) -> SettingsGroup {
         let mut setting = describe_setting(nodes, name);
         let mut overridden = overridden_lines(nodes, name);
         // Mask the values of unknown keys, such as plug-in settings, because they may be secrets.
-        if software.key(name).is_none() && is_unknown(nodes, name, setting.modelled) {
+        let is_documented = software.key(name).is_some_and(|(key, _)| !key.is_from_prefix);
+        if !is_documented && is_unknown(nodes, name, setting.modelled) {
             mask_values(&mut setting);
             if let Some(overridden) = &mut overridden {
                 mask_values(overridden);
