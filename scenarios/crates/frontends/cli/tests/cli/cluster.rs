@@ -58,11 +58,7 @@ fn json_output_is_one_object() {
             .expect("the section exists");
         section["settings"].as_array().expect("a list").len()
     };
-    assert!(
-        keys("Kafka 2.5") > 190,
-        "the settings of the release are listed: {}",
-        keys("Kafka 2.5")
-    );
+    assert!(keys("Kafka 2.5") > 200, "every setting is listed: {}", keys("Kafka 2.5"));
 }
 
 #[test]

@@ -206,13 +206,12 @@ fn a_directory_stands_for_its_cluster_files() {
     for (name, files) in
         [(".", "./compose.yaml ./topics.txt"), ("servers", "servers/kafka-1/server.properties")]
     {
-        // The first line repeats the arguments.
         let findings = |files| {
-            let output = run_in(directory.path(), &format!("check {files}"));
-            let rest = output.out.split_once("\n\n").map(|(_, rest)| rest.replace("./", ""));
-            (output.code, rest)
+            let output = run_in(directory.path(), &format!("check {files} --json"));
+            let report: serde_json::Value = serde_json::from_str(&output.out).expect("it is JSON");
+            (output.code, report["findings"].clone(), report["settings"].clone())
         };
-        assert!(findings(name).1.is_some());
+        assert!(findings(name).1.is_array());
         assert_eq!(findings(name), findings(files));
     }
 }
@@ -357,7 +356,8 @@ fn nothing_in_a_compose_project_is_dropped() {
         ("compose.override.yaml", isolated, 2),
     ] {
         let directory = project(&[(name, text.as_bytes())]);
-        let output = run_in(directory.path(), &format!("what-if . {GATE}"));
+        let gate = GATE.replace("t:1:3", if name.ends_with(".out") { "orders" } else { "t:1:3" });
+        let output = run_in(directory.path(), &format!("what-if . {gate}"));
         assert_eq!(output.code, Some(code), "{name}\n{}{}", output.out, output.err);
     }
     let directory = project(&[]);
