@@ -195,7 +195,10 @@ mod tests {
                 ("zookeeper.connect", "zk:2181"),
                 ("zookeeper.metadata.migration.enable", "true"),
             ][..]
-        } else if release.has_kraft() && !key.starts_with("zookeeper.") {
+        } else if release.has_kraft()
+            && !key.starts_with("zookeeper.")
+            && !key.starts_with("reserved.")
+        {
             &[
                 ("process.roles", "broker,controller"),
                 ("node.id", "7"),

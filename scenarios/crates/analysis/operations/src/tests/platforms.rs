@@ -151,7 +151,7 @@ fn a_setting_is_reviewed_as_well_as_rolled() {
         ("ssl.keystore.location", "/new.jks", Inconclusive, "is not simulated"),
         ("compression.type", "uncompressed", Inconclusive, "are not checked"),
         ("log.message.timestamp.before.max.ms", "0", Fail, "causes an outage for sales"),
-        ("log.cleaner.threads", "-1", Inconclusive, "the value and the effect"),
+        ("log.cleaner.threads", "-1", Fail, "k1 would not start"),
         ("max.connections", "1", Inconclusive, "the value and the effect"),
         ("transaction.max.timeout.ms", "1000", Inconclusive, "more restrictive"),
         ("auto.create.topics.enable", "false", Inconclusive, "more restrictive"),

@@ -162,7 +162,7 @@ fn a_value_that_kafka_rejects_is_an_error_even_if_the_setting_is_irrelevant() {
 #[test]
 fn a_topic_config_that_the_release_has_removed_is_an_error() {
     let (_directory, file) = scenario(
-        "name = 'removed'\n[cluster]\ncontrollers = 1\nbrokers = 1
+        "name = 'removed'\nduration = '5s'\n[cluster]\ncontrollers = 1\nbrokers = 1
         topics = [{ name = 't', config = { 'message.format.version' = '2.8' } }]",
     );
     assert_has(&flat(&rehearsal(&["check", &file])), &["Unknown topic config name"]);

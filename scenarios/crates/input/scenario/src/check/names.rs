@@ -1220,8 +1220,7 @@ impl NameChecker<'_> {
         let line = named.map_or(settings.release.into(), cluster::line_of);
         for topic in &section.topics {
             let is_missing = |key: &&String| {
-                config::topic_keys().all(|modelled| modelled != *key)
-                    && Scope::Topic.setting(key).is_some_and(|it| it.in_release(line).is_none())
+                Scope::Topic.setting(key).is_some_and(|it| it.in_release(line).is_none())
             };
             if let Some(key) = topic.config.keys().find(is_missing) {
                 let message = format!("Unknown topic config name: {key}");
