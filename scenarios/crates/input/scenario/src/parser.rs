@@ -149,6 +149,11 @@ pub fn read_cluster(source: &str, file: &str) -> Result<Scenario, Vec<Diagnostic
         })
     });
     scenario.iter_mut().for_each(Scenario::mask_settings);
+    if let Some(scenario) = scenario.as_ref().filter(|_| !cx.has_errors())
+        && let Some(cluster) = scenario.build_cluster(None)
+    {
+        crate::check::settings::check(scenario, &cluster, &cx);
+    }
     cx.finish(scenario)
 }
 

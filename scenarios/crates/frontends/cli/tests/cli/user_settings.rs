@@ -165,5 +165,8 @@ fn a_topic_config_that_the_release_has_removed_is_an_error() {
         "name = 'removed'\nduration = '5s'\n[cluster]\ncontrollers = 1\nbrokers = 1
         topics = [{ name = 't', config = { 'message.format.version' = '2.8' } }]",
     );
-    assert_has(&flat(&rehearsal(&["check", &file])), &["Unknown topic config name"]);
+    for command in [&["check"][..], &["what-if"], &["plan", "restart"]] {
+        let output = rehearsal(&[command, &[&file]].concat());
+        assert_has(&flat(&output), &["Unknown topic config name"]);
+    }
 }
