@@ -125,7 +125,7 @@ impl TestTopic {
 #[derive(Clone, Debug)]
 pub enum LostNodes {
     /// A command-line argument and the selector parsed from it.
-    Written(String, ParsedSelector),
+    Written(String, Box<ParsedSelector>),
     /// Explicit node names. The list may be empty.
     Named(Vec<String>),
 }
@@ -135,7 +135,7 @@ impl LostNodes {
     fn parse(text: &str, option: &str) -> Result<Self, ScenarioError> {
         Ok(match text.trim() {
             "" => Self::Named(Vec::new()),
-            text => Self::Written(text.to_owned(), ParsedSelector::parse(text, option)?),
+            text => Self::Written(text.to_owned(), ParsedSelector::parse(text, option)?.into()),
         })
     }
 
