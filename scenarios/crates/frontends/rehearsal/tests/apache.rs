@@ -51,7 +51,7 @@ fn a_formatted_disk_survives_an_early_power_loss() -> Result<(), ScenarioError> 
 }
 
 #[test]
-fn the_java_client_receives_a_property_that_the_model_lacks() -> Result<(), ScenarioError> {
+fn both_engines_reject_a_record_above_max_request_size() -> Result<(), ScenarioError> {
     let source = r#"
 name     = "small-requests"
 duration = "10s"
@@ -61,9 +61,30 @@ id      = "p1"
 produce = { topic = "orders", bytes = 1000, config = { "max.request.size" = 200 } }
 "#;
     let modelled = Scenario::parse(source)?.run_unchecked()?;
-    assert!(modelled[0].not_simulated[0].to_string().contains("max.request.size"));
+    assert_eq!(modelled[0].verdict, Verdict::Fail);
     let real = Scenario::parse(source)?.on_apache(ApacheOptions::default())?.run_unchecked()?;
     assert_eq!(real[0].verdict, Verdict::Fail);
+    assert_eq!(real[0].not_simulated, []);
+    Ok(())
+}
+
+#[test]
+fn the_java_client_receives_a_property_that_the_model_lacks() -> Result<(), ScenarioError> {
+    let source = r#"
+name     = "compressed"
+duration = "10s"
+cluster  = { controllers = 1, brokers = 1, topics = [
+  { name = "orders", config = { "max.message.bytes" = 900 } },
+] }
+[[clients]]
+id      = "p1"
+produce = { topic = "orders", bytes = 1000, config = { "compression.type" = "gzip" } }
+"#;
+    let modelled = Scenario::parse(source)?.run_unchecked()?;
+    assert!(modelled[0].not_simulated[0].to_string().contains("compression.type"));
+    let real = Scenario::parse(source)?.on_apache(ApacheOptions::default())?.run_unchecked()?;
+    // Only compression makes the records fit.
+    assert_eq!(real[0].verdict, Verdict::Pass);
     assert_eq!(real[0].not_simulated, []);
     Ok(())
 }
