@@ -4,6 +4,8 @@
 
 use kafka_wire::release::KafkaRelease;
 
+use super::definition::ReleaseLine;
+
 pub const PROTOCOL_VERSION: &str = "inter.broker.protocol.version";
 
 /// The highest `metadata.version` level of each Kafka version that supports migration.
@@ -18,6 +20,12 @@ impl ProtocolVersion {
     pub fn parse(text: &str) -> Option<Self> {
         let mut numbers = text.trim().split(['.', '-']).map(str::parse);
         Some(Self([numbers.next()?.ok()?, numbers.next()?.ok()?]))
+    }
+
+    /// A release knows no later version, and does not start with one
+    /// (`MetadataVersion.fromVersionString`).
+    pub fn is_later_than(self, ReleaseLine(major, minor): ReleaseLine) -> bool {
+        self.0 > [major, minor]
     }
 
     /// Returns `None` for versions without topic ids, because assigning ids to existing topics

@@ -1,8 +1,8 @@
 //! Compares a node's settings with those of a real Kafka release, which may be stricter than the
 //! simulated broker.
 
-use broker::config::ConfigError;
 use broker::config::definition::{ReleaseLine, Scope};
+use broker::config::{ConfigError, PROTOCOL_VERSION, ProtocolVersion};
 use kafka_wire::release::KafkaRelease;
 use report::finding_code::FindingCode;
 use report::inspect::{Finding, Severity};
@@ -73,7 +73,17 @@ impl Broker {
             }
             let setting = Scope::Broker.setting(key)?;
             let checked = match version {
-                Some(version) => setting.in_release(line_of(version))?.check(key, value),
+                Some(version) => {
+                    let line = line_of(version);
+                    let definition = setting.in_release(line)?;
+                    let protocol =
+                        ProtocolVersion::parse(value).filter(|_| key == PROTOCOL_VERSION);
+                    if protocol.is_some_and(|protocol| protocol.is_later_than(line)) {
+                        Err(format!("{key}: Version {value} is not a valid version"))
+                    } else {
+                        definition.check(key, value)
+                    }
+                }
                 None => setting.check_in_any_release(key, value),
             };
             Some(ConfigError { key: key.to_owned(), message: checked.err()? })
