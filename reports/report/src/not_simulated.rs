@@ -48,6 +48,8 @@ pub enum NotSimulated {
         /// The ids of the producers.
         producers: Vec<String>,
     },
+    /// A producer does not set `acks`, on a Kafka version whose Java producer defaults to 1.
+    DefaultAcks,
     /// These broker settings have no effect in the simulation.
     IgnoredSettings {
         /// The affected settings.
@@ -176,6 +178,10 @@ impl fmt::Display for NotSimulated {
                 "`LogAppendTime` ({}). Records keep their producer timestamps, which retention \
                  and compaction then use",
                 first_names(settings, 3)
+            ),
+            Self::DefaultAcks => f.write_str(
+                "the Java producer's default of acks=1 before Kafka 3.0. A producer without `acks` \
+                 is assumed to use acks=all",
             ),
             Self::IgnoredSettings { settings } => {
                 write!(f, "{} (ignored without `--engine apache`)", first_names(settings, 5))

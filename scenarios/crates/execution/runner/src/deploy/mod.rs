@@ -485,11 +485,6 @@ impl Deployment {
             }
         }
 
-        if !release.client_defaults.is_idempotent {
-            let what = "Java's default of acks=1; a `produce` client defaults to acks=all";
-            self.notices.push(format!("Kafka {release}, not modelled: {what}"));
-        }
-
         let mut config = config?;
         config.kraft_mechanisms =
             plan.kraft_mechanisms.apply_to(kraft::mechanism::Mechanisms::of(release));

@@ -157,6 +157,9 @@ fn interval_key(every: &mut Duration, keys: &mut Keys<'_, '_>) {
     *every = ZNODE_INTERVAL_MIN.max(*every);
 }
 
+/// The mention of a producer that does not set `acks`. No name contains a space.
+pub(crate) const DEFAULT_ACKS: &str = "default acks";
+
 /// The keys that a consumer's `output` lacks, besides the rate.
 fn load_keys(produce: &mut ProducerWorkload, keys: &mut Keys<'_, '_>) {
     keys.key("records", "The number of records per batch (default: 1)").number_or(
@@ -340,6 +343,10 @@ fn read_producer(
         produce.idempotent = Some(is_idempotent);
     } else if produce.transactions.is_some() {
         produce.idempotent = Some(true);
+    }
+    // An idempotent producer defaults to acks=all in every version.
+    if !fields.has("acks") && produce.idempotent != Some(true) {
+        fields.cx.mention(DEFAULT_ACKS, &fields.key_span("topic"));
     }
     produce.properties.read(PRODUCER_PROPERTIES, fields);
     produce.topic = topic?;

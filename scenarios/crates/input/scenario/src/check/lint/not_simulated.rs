@@ -10,6 +10,7 @@ use report::not_simulated::NotSimulated;
 use super::LintContext;
 use crate::clients::client::ClientEntry;
 use crate::clients::properties::is_withheld;
+use crate::clients::reader::DEFAULT_ACKS;
 use crate::cluster::topic::SettingsOf;
 use crate::cluster::{versions, zoo_cfg};
 use crate::expression::selector::is_zone;
@@ -47,6 +48,7 @@ pub(super) fn find(lint: &LintContext<'_>) -> Vec<Located<NotSimulated>> {
         quotas(lint),
         log_append_time(lint),
         adaptive_partitioning(lint),
+        default_acks(lint),
         jvm_fault(lint),
         other_features(lint),
         feature_levels(lint),
@@ -395,6 +397,15 @@ fn adaptive_partitioning(lint: &LintContext<'_>) -> Option<Located<NotSimulated>
     }
     let span = lint.scenario.steps.iter().find(|step| slows_broker(step, lint))?.span.clone();
     Some(Located { value: NotSimulated::AdaptivePartitioning { producers }, span })
+}
+
+/// KIP-679 changed the defaults of `acks` and `enable.idempotence` together.
+fn default_acks(lint: &LintContext<'_>) -> Option<Located<NotSimulated>> {
+    if lint.cluster.brokers.first()?.release.client_defaults.is_idempotent {
+        return None;
+    }
+    let span = lint.scenario.source.mentions.get(DEFAULT_ACKS)?.first()?.clone();
+    Some(Located { value: NotSimulated::DefaultAcks, span })
 }
 
 fn chooses_partitions(client: &ClientEntry, lint: &LintContext<'_>) -> bool {
