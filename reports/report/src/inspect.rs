@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use crate::finding_code::FindingCode;
 use crate::origin::{Location, Origin};
+use crate::run::Verdict;
 use crate::style::Paint;
 
 /// The result of inspecting a cluster. The field names are the keys of `rehearsal check --json`.
@@ -291,7 +292,11 @@ pub struct IgnoredSetting {
 }
 
 impl Inspection {
-    pub fn has_error(&self) -> bool {
-        self.findings.iter().any(|finding| finding.severity == Severity::Error)
+    /// A cluster that does not work without faults cannot pass, even if no finding explains why.
+    pub fn verdict(&self) -> Verdict {
+        let has_error = self.findings.iter().any(|finding| finding.severity == Severity::Error);
+        let works = self.brokers.iter().all(|broker| broker.session.is_some())
+            && self.broker_routes.iter().all(|route| route.is_reachable);
+        Verdict::of(has_error, self.is_incomplete || !works)
     }
 }

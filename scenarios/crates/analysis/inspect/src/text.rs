@@ -7,6 +7,7 @@ use report::inspect::{
     KRaftController, Modelled, Route, SettingValue, SettingsGroup, Severity,
 };
 use report::origin::{Location, Origin};
+use report::run::Verdict;
 use report::style::{Paint, Style, escape_control_chars, format_seconds, pad_to, pluralize};
 
 /// Selects the settings that are shown.
@@ -111,10 +112,11 @@ impl InspectionReport<'_> {
     fn verdict(&mut self, inspection: &Inspection) {
         let errors =
             inspection.findings.iter().filter(|finding| finding.severity == Severity::Error);
-        let (verdict, paint) = match errors.count() as u64 {
-            0 if inspection.is_incomplete => ("INCONCLUSIVE".to_owned(), Paint::Warning),
-            0 => ("OK: no errors found".to_owned(), Paint::Success),
-            count => (format!("{} found", pluralize(count, "error", "errors")), Paint::Failure),
+        let errors = pluralize(errors.count() as u64, "error", "errors");
+        let (verdict, paint) = match inspection.verdict() {
+            Verdict::Pass => ("OK: no errors found".to_owned(), Paint::Success),
+            Verdict::Inconclusive => ("INCONCLUSIVE".to_owned(), Paint::Warning),
+            Verdict::Fail => (format!("{errors} found"), Paint::Failure),
         };
 
         let names = inspection

@@ -46,11 +46,5 @@ pub fn report(cluster: &Cluster, files: &[String], args: &InspectionArgs, is_jso
         render(&inspection, detail, &terminal::stdout_style())
     };
     terminal::print(&text);
-    if inspection.has_error() {
-        Exit::Fail
-    } else if inspection.is_incomplete {
-        Exit::Inconclusive
-    } else {
-        Exit::Pass
-    }
+    inspection.verdict().into()
 }

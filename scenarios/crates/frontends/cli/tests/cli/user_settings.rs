@@ -74,6 +74,55 @@ fn kafka_4_rejects_timestamps_from_the_future() {
 }
 
 #[test]
+fn a_report_on_kafka_2_says_when_it_assumes_acks_all() {
+    let says = |version: &str, produce| {
+        let (_directory, file) = scenario(&format!(
+            "name = 'acks'\nduration = '12s'
+            clients = [{{ id = 'shop', produce = {{ topic = 'orders'{produce} }} }}]
+            [cluster]\nzookeeper = 1\nbrokers = 1\nkafka-version = '{version}'
+            topics = [{{ name = 'orders' }}]"
+        ));
+        flat(&rehearsal(&["run", &file])).contains("default of acks=1")
+    };
+    assert!(says("2.8", ""));
+    assert!(!says("2.8", ", acks = 'all'") && !says("2.8", ", config = { acks = 'all' }"));
+    assert!(!says("2.8", ", idempotent = true") && !says("3.9", ""));
+}
+
+/// Writes one `server.properties` for each set of lines, and returns the directory.
+fn brokers(lines: &[&str]) -> tempfile::TempDir {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    for (id, lines) in lines.iter().enumerate() {
+        let text = format!("broker.id={id}\nzookeeper.connect=zk:2181\nlog.dirs=/data\n{lines}\n");
+        let file = directory.path().join(format!("server-{id}.properties"));
+        std::fs::write(file, text).expect("the file is written");
+    }
+    directory
+}
+
+#[test]
+fn a_release_rejects_a_later_protocol_version() {
+    let directory = brokers(&["listeners=PLAINTEXT://a:9092\ninter.broker.protocol.version=3.5"]);
+    let path = &directory.path().display().to_string();
+    let rejects = |version| {
+        let output =
+            rehearsal(&["what-if", path, "--lose", "any broker", "--kafka-version", version]);
+        flat(&output).contains("Version 3.5 is not a valid version")
+    };
+    assert_eq!(["2.8", "3.4-zookeeper", "3.5-zookeeper"].map(rejects), [true, true, false]);
+}
+
+#[test]
+fn check_does_not_pass_brokers_that_cannot_reach_each_other() {
+    let check = |second| {
+        let directory = brokers(&["listeners=PLAINTEXT://a:9092", second]);
+        rehearsal(&["check", &directory.path().display().to_string()]).code
+    };
+    assert_eq!(check("listeners=PLAINTEXT://b:9092"), Some(0));
+    assert_ne!(check("listeners=SSL://b:9092\nsecurity.inter.broker.protocol=SSL"), Some(0));
+}
+
+#[test]
 fn settings_are_checked_against_the_named_release() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let file = &directory.path().join("kafka.yaml").display().to_string();
