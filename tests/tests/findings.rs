@@ -1,20 +1,20 @@
-//! Regression tests for the runs saved in `tests/corpus/findings`, which had an incorrect or
-//! unexplained result.
+//! Tests the runs in `tests/corpus` that must pass, that must not pass, or whose failure is
+//! unexplained.
 
 use std::collections::BTreeSet;
 
 use report::run::Verdict;
 use tests::{corpus, problems, run_scenario, stem};
 
-/// These findings simulate more than ten minutes each.
+/// These runs simulate more than ten minutes each.
 const LONG: [&str; 3] = [
     "leader-of-recreated-topic-in-hybrid-mode",
     "producer-connects-to-an-old-coordinator",
     "transactional-id-expires-during-connect",
 ];
 
-fn assert_fixed_findings_pass(is_selected: impl Fn(&str) -> bool) {
-    for path in corpus("findings/fixed").iter().filter(|path| is_selected(stem(path))) {
+fn assert_no_false_alarm(is_selected: impl Fn(&str) -> bool) {
+    for path in corpus("no-false-alarm").iter().filter(|path| is_selected(stem(path))) {
         let run = run_scenario(path, 1);
         assert_eq!(run.verdict, Verdict::Pass, "{}: {}", stem(path), problems(&run));
     }
@@ -22,14 +22,14 @@ fn assert_fixed_findings_pass(is_selected: impl Fn(&str) -> bool) {
 
 #[test]
 #[ignore = "full suite"]
-fn fixed_findings_pass() {
-    assert_fixed_findings_pass(|name| !LONG.contains(&name));
+fn correct_runs_raise_no_alarm() {
+    assert_no_false_alarm(|name| !LONG.contains(&name));
 }
 
 #[test]
 #[ignore = "full suite"]
-fn long_fixed_findings_pass() {
-    assert_fixed_findings_pass(|name| LONG.contains(&name));
+fn long_correct_runs_raise_no_alarm() {
+    assert_no_false_alarm(|name| LONG.contains(&name));
 }
 
 /// Lists the verdict of each scenario, with its first violation of each invariant or else its
@@ -56,8 +56,8 @@ fn results_in(directory: &str) -> String {
 }
 
 #[test]
-fn former_false_passes_have_their_exact_results() {
-    insta::assert_snapshot!("false_passes", results_in("findings/false-passes"));
+fn runs_that_must_not_pass_have_their_exact_results() {
+    insta::assert_snapshot!("false_passes", results_in("no-false-pass"));
 }
 
 /// If the result of an open finding changes, it was either fixed or masked by an unrelated change.
@@ -65,5 +65,5 @@ fn former_false_passes_have_their_exact_results() {
 #[test]
 #[ignore = "full suite"]
 fn open_findings_have_their_exact_results() {
-    insta::assert_snapshot!("open_findings", results_in("findings/open"));
+    insta::assert_snapshot!("open_findings", results_in("unexplained"));
 }
