@@ -1,5 +1,5 @@
 //! Compares the simulation with the real Kafka recordings in `tests/corpus/real`. Java is not
-//! required. These tests also generate `docs/reference/real-kafka.md` and the second half of each
+//! required. These tests also generate `tests/corpus/real/README.md` and the second half of each
 //! page in `docs/found-in-kafka`. Run with `INSTA_UPDATE=always` to update the files.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,7 @@ use scenario::plan::make_plan;
 use tests::{assert_generated, corpus, root, stem};
 
 const SEEDS: u64 = 20;
-/// Known issues whose scenarios are also listed in `docs/reference/real-kafka.md`.
+/// Known issues whose scenarios are also listed in `tests/corpus/real/README.md`.
 const MIGRATION_ISSUES: [&str; 3] =
     ["finalized-by-accident", "rollback-epoch-ahead", "stale-migration-znode"];
 const PLAIN: Style = Style { colour: false, width: 100 };
@@ -141,11 +141,9 @@ fn the_reference_shows_every_scenario_and_explains_every_difference() {
             summaries.push("not applicable".to_owned());
         }
         assert_eq!(summaries.len(), 2, "{name} must be recorded on two releases");
-        let directory = if MIGRATION_ISSUES.contains(&name) { "real/known" } else { "real" };
+        let directory = if MIGRATION_ISSUES.contains(&name) { "known/" } else { "" };
         table += &format!("| [{name}](#{name}) | {} |\n", summaries.join(" | "));
-        details += &format!(
-            "\n## {name}\n\n[Scenario file](../../tests/corpus/{directory}/{name}.toml).\n"
-        );
+        details += &format!("\n## {name}\n\n[Scenario file]({directory}{name}.toml).\n");
         details.extend(explanations.get(name).map(|why| format!("{why}\n")));
         details.extend(rows.iter().map(Row::details));
         runs += rows.iter().map(|row| row.real.len()).sum::<usize>();
@@ -175,7 +173,7 @@ fn the_reference_shows_every_scenario_and_explains_every_difference() {
          | scenario | Kafka 3.9 or 4.1 | Kafka 4.4 |\n|---|---|---|\n{table}{details}",
         PLAIN.wrap_after("", &summary)
     );
-    assert_generated("docs/reference/real-kafka.md", &page);
+    assert_generated("tests/corpus/real/README.md", &page);
     let explained: BTreeSet<_> = explanations.keys().map(String::as_str).collect();
     assert_eq!(
         differing, explained,
@@ -187,8 +185,8 @@ const INTRODUCTION: &str = "\
 A real run has the same event order as the simulation if at least one seed produces the same events,
 in the same order, for every partition, broker, tool and client. Times are measured from the
 preceding step. Migration scenarios do not apply to Kafka 4.4, which has no ZooKeeper mode.
-[How close is the simulation to real Kafka?](../explanation/fidelity.md) describes the limitations
-of this comparison.
+[How close is the simulation to real Kafka?](../../../docs/explanation/fidelity.md) describes the
+limitations of this comparison.
 
 `cargo xtask record` creates the recordings, and
 `INSTA_UPDATE=always cargo test --test main real_kafka -- --include-ignored` generates this page

@@ -26,7 +26,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 enum Task {
     /// Compare instructions, peak memory and build times with their budgets
     Costs(costs::CostsArgs),
-    /// Verify that every injected bug is detected, and write docs/reference/injected-bugs.md
+    /// Verify that every injected bug is detected, and write tests/injected-bugs.md
     Defects(defects::DefectsArgs),
     /// Measure the line coverage of the protocol crates under the default sweeps
     Coverage(coverage::CoverageArgs),
