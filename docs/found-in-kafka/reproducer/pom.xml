@@ -7,7 +7,24 @@
     <kafka>4.4.0</kafka>
     <finding>marker-skipped</finding>
     <log>off</log>
+    <program>Reproducer.java</program>
+    <argument>${finding}</argument>
   </properties>
+  <profiles>
+    <profile>
+      <id>full-disk</id>
+      <activation>
+        <property>
+          <name>finding</name>
+          <value>recovery-deletes-log</value>
+        </property>
+      </activation>
+      <properties>
+        <program>FullDisk.java</program>
+        <argument>${disk}</argument>
+      </properties>
+    </profile>
+  </profiles>
   <dependencies>
     <dependency>
       <groupId>org.apache.kafka</groupId>
@@ -32,8 +49,8 @@
             <argument>-Dorg.slf4j.simpleLogger.defaultLogLevel=${log}</argument>
             <argument>-classpath</argument>
             <classpath/>
-            <argument>Reproducer.java</argument>
-            <argument>${finding}</argument>
+            <argument>${program}</argument>
+            <argument>${argument}</argument>
           </arguments>
         </configuration>
       </plugin>
