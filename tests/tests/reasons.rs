@@ -358,7 +358,7 @@ fn disable_steps(plan: &mut Plan, ids: &[&str]) {
     }
 }
 
-/// Changes of shape and platform are verified in `explanations`, with scenarios written by hand.
+/// Changes of shape and platform are verified in `explanations`, with fixed scenarios.
 fn is_known(change: &Value) -> bool {
     change["kind"] == "setting" && change["scope"] != "platform" || change["kind"] == "default"
 }

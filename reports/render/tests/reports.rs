@@ -1,4 +1,4 @@
-//! Tests the text and JSON reports of hand-written runs.
+//! Tests the text and JSON reports of fixed runs.
 
 use insta::assert_snapshot;
 use render::sweep::by_scenario;

@@ -1,4 +1,4 @@
-//! Wire format tests. Every message must round-trip, some are compared with bytes derived by hand
+//! Wire format tests. Every message must round-trip, some are compared with bytes derived
 //! from the format, and corrupt messages must be rejected.
 
 use std::sync::Arc;

@@ -220,7 +220,7 @@ mod tests {
             .collect()
     }
 
-    /// The expected bytes were derived by hand from the schemas in `GroupMetadataManager`.
+    /// The expected bytes follow from the schemas in `GroupMetadataManager`.
     #[test]
     fn records_match_the_kafka_format() {
         let value = OffsetAndMetadata {

@@ -102,7 +102,7 @@ pub fn from_record(record: &Record) -> Option<(String, Option<TransactionMetadat
 mod tests {
     use super::*;
 
-    /// The expected bytes were derived by hand from the schemas in `TransactionLog`.
+    /// The expected bytes follow from the schemas in `TransactionLog`.
     #[test]
     fn records_match_the_kafka_format() {
         let metadata = TransactionMetadata {

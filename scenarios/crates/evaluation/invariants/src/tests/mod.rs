@@ -1,4 +1,4 @@
-//! Tests the invariants with short, hand-written event sequences that satisfy or violate them.
+//! Tests the invariants with short, fixed event sequences that satisfy or violate them.
 //! `tests/corpus/failing` shows that each invariant can also fail in a full simulation.
 
 mod kafka;
@@ -48,7 +48,7 @@ impl WorldQuery for TestWorld {
     }
 }
 
-/// Feeds hand-written node events to the invariants.
+/// Feeds fixed node events to the invariants.
 struct InvariantHarness {
     state: History,
     world: TestWorld,

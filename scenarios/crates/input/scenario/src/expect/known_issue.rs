@@ -144,9 +144,9 @@ impl fmt::Display for IssueTrigger {
 pub enum Evidence {
     /// Reproduced on these releases.
     Seen(&'static [&'static str]),
-    /// Reproduced manually on these releases, with Kafka's own tools. `confirm` cannot run the
+    /// Reproduced on these releases with Kafka's own tools. `confirm` cannot run the
     /// scenario, so there is no recording.
-    SeenManually(&'static [&'static str]),
+    SeenWithTools(&'static [&'static str]),
     /// Reproduced on these Kafka releases by `tests/apache/known-issues/NAME.toml`, which needs the
     /// Apache engine.
     SeenOnKafkaJars(&'static [&'static str]),
@@ -161,7 +161,7 @@ impl Evidence {
     pub fn seen_on(self) -> &'static [&'static str] {
         match self {
             Self::Seen(releases)
-            | Self::SeenManually(releases)
+            | Self::SeenWithTools(releases)
             | Self::SeenOnKafkaJars(releases) => releases,
             Self::SeenOnZooKeeperJars(_) | Self::NotReproducible(_) => &[],
         }
@@ -174,9 +174,9 @@ impl fmt::Display for Evidence {
             Self::Seen(releases) => {
                 write!(f, "reproduced on real Kafka {}", first_names(releases, releases.len()))
             }
-            Self::SeenManually(releases) => {
+            Self::SeenWithTools(releases) => {
                 let releases = first_names(releases, releases.len());
-                write!(f, "reproduced manually on real Kafka {releases}")
+                write!(f, "reproduced on real Kafka {releases} with Kafka's tools")
             }
             Self::SeenOnKafkaJars(releases) => {
                 let releases = first_names(releases, releases.len());
@@ -283,7 +283,7 @@ known_issues! {
         source: "PartitionChangeBuilder.maybeUpdateLastKnownLeader",
         workaround: "Upgrade features only while all partitions have a leader. An unclean election \
             restores a leader, but may lose records.",
-        evidence: Evidence::SeenManually(&["4.4.0"]),
+        evidence: Evidence::SeenWithTools(&["4.4.0"]),
     }
 
     MinIsrRaisedBehindLeader {
@@ -403,8 +403,9 @@ known_issues! {
     RecoveryDeletesLog {
         name: "recovery-deletes-log",
         what_happens: "A node that starts on a full or failing disk mistakes the I/O error for \
-            corruption, and deletes its metadata log. If a majority of the controllers do so, the \
-            metadata since their last snapshot is lost.",
+            corruption, and deletes the log that it is recovering. If a majority of the \
+            controllers do so, the metadata since their last snapshot is lost. Real brokers lose \
+            topic data in the same way, which the model does not.",
         affects: "Kafka 4.0 and later",
         releases: Releases::Kafka(&["4.0", "4.1", "4.2", "4.3", "4.4"]),
         triggers: &[Fault],
@@ -568,7 +569,7 @@ known_issues! {
             RemoteLeaderEndPoint.shouldFollowerThrottle",
         workaround: "Choose a throttle far above the write rate, and remove it with \
              `kafka-reassign-partitions.sh --verify` as soon as the reassignment is complete.",
-        evidence: Evidence::SeenManually(&["4.4.0"]),
+        evidence: Evidence::SeenWithTools(&["4.4.0"]),
     }
     RepeatedIsrWrite {
         name: "repeated-isr-write",

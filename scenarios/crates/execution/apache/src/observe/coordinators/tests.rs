@@ -1,4 +1,4 @@
-//! Replays hand-written records of the offsets topic.
+//! Replays fixed records of the offsets topic.
 
 use broker::coordinator_records::GroupRecord;
 use broker::event::{BrokerEvent, GroupEvent};
