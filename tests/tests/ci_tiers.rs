@@ -12,8 +12,8 @@ use crate::tidy::{files, read, relative_path};
 const APACHE_TOOLS: [&str; 2] = ["divergence", "fingerprints"];
 
 /// The modules of `xtask` that record, measure or support, and give no verdict.
-const XTASK_TOOLS: [&str; 6] =
-    ["command", "coverage", "real_kafka", "record", "record_metrics", "up_beside_kafka"];
+const XTASK_TOOLS: [&str; 7] =
+    ["benchmarks", "command", "coverage", "real_kafka", "record", "record_metrics", "usage"];
 
 /// Splits shell code into words. A line break is a word too, so that a suite can rule out further
 /// arguments.

@@ -1,8 +1,7 @@
 //! Measures the cost per simulated second of a ZooKeeper ensemble with all invariants enabled: idle
 //! and under load, with 3 to 9 servers.
 //!
-//! Run with `cargo bench -p benchmarks --bench ensembles`. Results and how to read them:
-//! `docs/explanation/benchmarks.md`.
+//! Run with `cargo bench -p benchmarks --bench ensembles`.
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use runner::Case;

@@ -2,8 +2,7 @@
 //! the steady-state cost per event with 3 to 30 brokers and 3 to 3,000 partitions, and the cost of
 //! creating the partitions.
 //!
-//! Run with `cargo bench -p benchmarks --bench kafka`. Results and how to read them:
-//! `docs/explanation/benchmarks.md`.
+//! Run with `cargo bench -p benchmarks --bench kafka`.
 
 use std::time::{Duration, Instant};
 

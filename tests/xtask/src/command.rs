@@ -22,6 +22,13 @@ pub fn new(program: impl AsRef<OsStr>) -> Command {
     command
 }
 
+/// Creates a command that runs in the workspace root, with arguments that spaces separate.
+pub fn in_root(program: &Path, arguments: &str) -> Command {
+    let mut command = new(program);
+    command.current_dir(root()).args(arguments.split(' '));
+    command
+}
+
 fn status(command: &mut Command) -> Result<ExitStatus> {
     command.status().with_context(|| format!("cannot start {}", command.get_program().display()))
 }

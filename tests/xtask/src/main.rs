@@ -1,5 +1,6 @@
 //! `cargo xtask`: the maintenance tasks of this repository.
 
+mod benchmarks;
 mod command;
 mod costs;
 mod coverage;
@@ -8,7 +9,7 @@ mod real_kafka;
 mod real_snapshot;
 mod record;
 mod record_metrics;
-mod up_beside_kafka;
+mod usage;
 
 use std::process::ExitCode;
 
@@ -24,8 +25,10 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask")]
 enum Task {
-    /// Compare instructions, peak memory and build times with their budgets
-    Costs(costs::CostsArgs),
+    /// Measure and write the tables of docs/explanation/benchmarks.md; use an idle machine
+    Benchmarks(benchmarks::BenchmarksArgs),
+    /// Compare instructions and peak memory with their budgets
+    Costs,
     /// Verify that every injected bug is detected, and write tests/injected-bugs.md
     Defects(defects::DefectsArgs),
     /// Measure the line coverage of the protocol crates under the default sweeps
@@ -45,12 +48,6 @@ enum Task {
     RealSnapshot {
         #[arg(default_value = "4.4.0")]
         kafka_version: String,
-    },
-    /// Benchmark `rehearsal up` and real Kafka under the same load
-    UpBesideKafka {
-        /// Records per round
-        #[arg(default_value_t = 2_000_000)]
-        records: u64,
     },
     /// Start a real Kafka cluster; used by `clients differential`
     RealKafka {
@@ -73,24 +70,18 @@ enum Task {
     Site(ScriptArgs),
     /// Regenerate the screenshots in docs/pictures
     Pictures(ScriptArgs),
-    /// Benchmark an HTML report in a browser
-    BenchmarkReport(ScriptArgs),
-    /// Benchmark the static site in a browser
-    BenchmarkSite(ScriptArgs),
 }
 
 fn main() -> Result<ExitCode> {
     match Task::parse() {
-        Task::Costs(args) => return costs::main(&args),
+        Task::Benchmarks(args) => benchmarks::main(args)?,
+        Task::Costs => return costs::main(),
         Task::Defects(args) => return Ok(defects::main(args)),
         Task::Coverage(args) => coverage::main(&args)?,
         Task::Record { names } => record::main(&names)?,
         Task::RecordMetrics { names } => record_metrics::main(&names)?,
         Task::RealSnapshot { kafka_version } => {
             real_snapshot::main(build_rehearsal(&tests::root())?, &kafka_version);
-        }
-        Task::UpBesideKafka { records } => {
-            up_beside_kafka::main(&build_rehearsal(&tests::root())?, &records.to_string());
         }
         Task::RealKafka { cluster } => real_kafka::main(&cluster),
         Task::KafkaClasspath { kafka_version } => real_kafka::print_classpath(&kafka_version),
@@ -101,8 +92,6 @@ fn main() -> Result<ExitCode> {
         Task::GenerateMessages(args) => return args.run("broker/kafka-wire/generate-messages"),
         Task::Site(args) => return args.run_node("site.mjs"),
         Task::Pictures(args) => return args.run_node("pictures.mjs"),
-        Task::BenchmarkReport(args) => return args.run_node("benchmark.mjs"),
-        Task::BenchmarkSite(args) => return args.run_node("benchmark-site.mjs"),
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -1,23 +1,23 @@
 //! Benchmarks `rehearsal up` and real Apache Kafka in turn with Kafka's `ProducerPerformance` tool,
 //! each with one controller and three brokers. Requires a JDK, Maven and 5 GB of memory, and takes
 //! a few minutes.
-//!
-//! ```text
-//! cargo xtask up-beside-kafka [RECORDS]
-//! ```
 
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use anyhow::Result;
 use apache::{Distribution, LaunchOptions, RealCluster, Sandbox};
 use cluster::Version;
 use scenario::kafka_variant::KafkaVariant;
 
+use super::markdown;
+
 const CLUSTER: &str = "[cluster]\ncontrollers = 1\nbrokers = 3";
 /// Real Kafka gets faster with each round as its JVMs warm up.
 const ROUNDS: usize = 3;
+const RECORDS_PER_ROUND: &str = "1000000";
 
 /// A running cluster to benchmark.
 struct MeasuredCluster {
@@ -37,20 +37,19 @@ struct Tools {
 /// The rows of the result table, as metric name and value.
 type Figures = Vec<(&'static str, String)>;
 
-pub fn main(rehearsal: &Path, records: &str) {
+pub fn table(rehearsal: &Path) -> Result<String> {
     let version = Version::exact(KafkaVariant::KRAFT.version.real_version);
     let sandbox = Sandbox::new().expect("a temporary directory can be created");
     let jars = Distribution::get(version, &sandbox, &|| {}).expect("Kafka is available from Maven");
     let tools = Tools { jars: jars.with_production_jvm(), sandbox };
-    let real = measure_real_kafka(&tools, records);
-    let ours = measure_up(rehearsal, &tools, records);
-    println!("| | Kafka {version} | `rehearsal up` |\n|---|---|---|");
-    for ((name, real), (_, ours)) in real.iter().zip(&ours) {
-        println!("| {name} | {real} | {ours} |");
-    }
+    let real = measure_real_kafka(&tools);
+    let ours = measure_up(rehearsal, &tools);
+    let rows = real.into_iter().zip(ours);
+    let rows = rows.map(|((name, real), (_, ours))| [name.to_owned(), real, ours]);
+    Ok(markdown(["", &format!("Kafka {version}"), "`rehearsal up`"], &Vec::from_iter(rows)))
 }
 
-fn measure_real_kafka(tools: &Tools, records: &str) -> Figures {
+fn measure_real_kafka(tools: &Tools) -> Figures {
     let section = scenario::read_cluster(CLUSTER, "").expect("the cluster definition is valid");
     let cluster = section.build_cluster(None).expect("no cluster files are needed");
     let sandbox = Sandbox::new().expect("a temporary directory can be created");
@@ -69,10 +68,10 @@ fn measure_real_kafka(tools: &Tools, records: &str) -> Figures {
             .filter_map(|node| kafka.process_id(&node.name))
             .collect(),
     };
-    measure(&subject, tools, records)
+    measure(&subject, tools)
 }
 
-fn measure_up(rehearsal: &Path, tools: &Tools, records: &str) -> Figures {
+fn measure_up(rehearsal: &Path, tools: &Tools) -> Figures {
     let mut command = tools.sandbox.command(rehearsal);
     command
         .args(["up", "--controllers", "1", "--json", "--data"])
@@ -94,15 +93,17 @@ fn measure_up(rehearsal: &Path, tools: &Tools, records: &str) -> Figures {
         hosts_file: None,
         process_ids: vec![up.id()],
     };
-    let figures = measure(&subject, tools, records);
+    let figures = measure(&subject, tools);
     up.kill().and_then(|()| up.wait()).expect("the process exits");
     figures
 }
 
-fn measure(subject: &MeasuredCluster, tools: &Tools, records: &str) -> Figures {
+fn measure(subject: &MeasuredCluster, tools: &Tools) -> Figures {
     let idle = subject.resident_megabytes();
     tools.run(subject, "TopicCommand", "--create --partitions 3 --replication-factor 3");
-    let rate = |_| format!("{:.0}", figure(&tools.produce(subject, records, "-1"), "records/sec"));
+    let rate = |_| {
+        format!("{:.0}", figure(&tools.produce(subject, RECORDS_PER_ROUND, "-1"), "records/sec"))
+    };
     let rates: Vec<_> = (0..ROUNDS).map(rate).collect();
     let summary = tools.produce(subject, "9000", "300");
     let latencies =
