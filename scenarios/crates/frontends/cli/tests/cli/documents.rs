@@ -187,12 +187,12 @@ fn documented_scenarios_pass() {
 
 #[test]
 fn rust_examples_are_copied_from_tests() {
-    let read = |file| {
-        fs::read_to_string(
-            root().join("scenarios/crates/frontends/rehearsal/tests/testing").join(file),
-        )
-    };
-    let tests = ["documented.rs", "files.rs"].map(|file| read(file).expect("the file exists"));
+    let tests = [
+        "scenarios/crates/frontends/rehearsal/tests/testing/documented.rs",
+        "scenarios/crates/frontends/rehearsal/tests/testing/files.rs",
+        "scenarios/examples/rdkafka-service/tests/rehearsal.rs",
+    ];
+    let tests = tests.map(|file| fs::read_to_string(root().join(file)).expect("the file exists"));
     for block in blocks("rust") {
         assert!(
             tests.iter().any(|test| test.contains(&block)),
@@ -221,6 +221,61 @@ fn relative_links_resolve() {
         }
     }
     assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+/// The pages below `docs`, with their paths from the root.
+fn manual() -> Vec<(String, Document)> {
+    let relative = |path: &Path| Some(path.strip_prefix(root()).ok()?.display().to_string());
+    let pages = documents().into_iter().filter_map(|page| Some((relative(&page.path)?, page)));
+    Vec::from_iter(pages.filter(|(path, _)| path.starts_with("docs/")))
+}
+
+#[test]
+fn the_readme_links_every_page_and_the_index_every_bug() {
+    let readme = Document::read(&root().join("README.md")).prose;
+    let bugs = Document::read(&root().join("docs/found-in-kafka/README.md")).prose;
+    let pages = manual();
+    assert!(pages.len() > 40);
+    for (path, _) in pages {
+        let is_linked = match path.strip_prefix("docs/found-in-kafka/") {
+            Some(name) if name != "README.md" => bugs.contains(&format!("]({name})")),
+            _ => path == "docs/README.md" || readme.contains(&format!("]({path}")),
+        };
+        assert!(is_linked, "{path} is not listed");
+    }
+}
+
+/// A bold figure in the README follows the link to its page.
+#[test]
+fn each_headline_figure_stands_in_one_page() {
+    let readme = Document::read(&root().join("README.md")).prose;
+    let parts = Vec::from_iter(readme.split("**"));
+    assert!(parts.len() > 1);
+    let pages = manual();
+    for pair in parts.chunks_exact(2) {
+        let link = pair[0].rsplit("](").next().and_then(|rest| rest.split(')').next());
+        let with_figure = pages.iter().filter(|(_, page)| page.prose.contains(pair[1]));
+        let paths = Vec::from_iter(with_figure.map(|(path, _)| path.as_str()));
+        assert_eq!(paths, Vec::from_iter(link), "{}", pair[1]);
+    }
+}
+
+#[test]
+fn the_manual_states_the_present_and_credits_no_people() {
+    let phrases = [
+        "an earlier version",
+        "first attempt,",
+        "predates",
+        "since fixed",
+        "reviewer",
+        "annotator",
+        "hand-labelled",
+        "reproduced manually",
+    ];
+    for (path, page) in manual() {
+        let text = Vec::from_iter(page.prose.split_whitespace()).join(" ").to_lowercase();
+        assert_eq!(phrases.iter().find(|phrase| text.contains(*phrase)), None, "{path}");
+    }
 }
 
 /// With `INSTA_UPDATE=always`, this test regenerates the page, as for snapshots.

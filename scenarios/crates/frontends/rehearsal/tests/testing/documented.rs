@@ -1,5 +1,4 @@
-//! The tests shown in the README and the guide. A documentation test checks that the examples match
-//! this file.
+//! The tests shown in the guides. A documentation test checks that the examples match this file.
 
 use std::{collections::BTreeSet, error::Error};
 
