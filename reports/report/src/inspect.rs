@@ -40,7 +40,8 @@ pub struct Inspection {
     pub not_deployed: Vec<String>,
     /// The findings, most severe first.
     pub findings: Vec<Finding>,
-    /// Whether the input lacks the configuration of a broker, so that it could not be checked.
+    /// Whether the cluster cannot pass even without errors: the input lacks the configuration of a
+    /// broker, or a simulated broker does not serve or cannot reach another one.
     pub is_incomplete: bool,
     pub settings: Vec<SettingsGroup>,
     /// Settings in the files that have no effect.
@@ -292,11 +293,8 @@ pub struct IgnoredSetting {
 }
 
 impl Inspection {
-    /// A cluster that does not work without faults cannot pass, even if no finding explains why.
     pub fn verdict(&self) -> Verdict {
         let has_error = self.findings.iter().any(|finding| finding.severity == Severity::Error);
-        let works = self.brokers.iter().all(|broker| broker.session.is_some())
-            && self.broker_routes.iter().all(|route| route.is_reachable);
-        Verdict::of(has_error, self.is_incomplete || !works)
+        Verdict::of(has_error, self.is_incomplete)
     }
 }

@@ -17,16 +17,18 @@ use probe::{ClusterProbe, probe_seconds};
 pub fn inspect(cluster: &Cluster, files: &[String], seed: u64) -> Inspection {
     let probe = ClusterProbe::run(cluster, seed);
     let ensembles = probe.ensembles();
+    let broker_routes = routes::broker_routes(&probe);
+    let works = probe.do_brokers_serve() && broker_routes.iter().all(|route| route.is_reachable);
     let mut inspection = Inspection {
         files: files.to_vec(),
-        is_incomplete: cluster.unknown(&cluster::Fact::Settings).is_some(),
+        is_incomplete: cluster.unknown(&cluster::Fact::Settings).is_some() || !works,
         seed,
         seconds: probe_seconds(cluster),
         summary: Vec::new(),
         brokers: probe.brokers(),
         ensembles,
         controllers: probe.controllers(),
-        broker_routes: routes::broker_routes(&probe),
+        broker_routes,
         client_routes: routes::client_routes(&probe),
         cluster_splits: routes::cluster_splits(&probe),
         exits: probe.exits(),

@@ -273,13 +273,21 @@ impl<'c> ClusterProbe<'c> {
         }
     }
 
+    /// New brokers stay down until a step starts them, so they do not count.
+    pub fn do_brokers_serve(&self) -> bool {
+        let names = self.cluster.brokers.iter().map(|broker| &broker.name);
+        names
+            .filter(|name| !self.cluster.new_nodes.contains(*name))
+            .all(|name| self.broker_view(name).as_ref().is_some_and(is_serving))
+    }
+
     pub fn brokers(&self) -> Vec<inspect::Broker> {
         self.cluster.brokers.iter().map(|broker| self.describe_broker(broker)).collect()
     }
 
     fn describe_broker(&self, broker: &cluster::Broker) -> inspect::Broker {
         let view = self.broker_view(&broker.name);
-        let is_serving = view.as_ref().is_some_and(|view| view.state == "serving");
+        let is_serving = view.as_ref().is_some_and(is_serving);
         let state = match &view {
             None => "exited",
             Some(view) if view.is_controller && is_serving => "controller",
@@ -347,6 +355,10 @@ impl<'c> ClusterProbe<'c> {
         }
         remarks
     }
+}
+
+fn is_serving(broker: &BrokerView) -> bool {
+    broker.state == "serving"
 }
 
 /// The address on which a server listens for clients.

@@ -65,7 +65,7 @@ impl Broker {
     /// The first value with which `version` does not start. Without a version, it is the first that
     /// no release accepts.
     pub fn rejected_setting(&self, version: Option<Version>) -> Option<ConfigError> {
-        self.effective_lines().find_map(|line| {
+        let rejected = self.effective_lines().find_map(|line| {
             let (key, value) = (line.key.trim(), line.value.trim());
             // A secret, a value from a config provider, or the placeholder for an unknown one.
             if value.is_empty() || value.contains(MASK) || value.contains("${") {
@@ -73,21 +73,24 @@ impl Broker {
             }
             let setting = Scope::Broker.setting(key)?;
             let checked = match version {
-                Some(version) => {
-                    let line = line_of(version);
-                    let definition = setting.in_release(line)?;
-                    let protocol =
-                        ProtocolVersion::parse(value).filter(|_| key == PROTOCOL_VERSION);
-                    if protocol.is_some_and(|protocol| protocol.is_later_than(line)) {
-                        Err(format!("{key}: Version {value} is not a valid version"))
-                    } else {
-                        definition.check(key, value)
-                    }
-                }
+                Some(version) => setting.in_release(line_of(version))?.check(key, value),
                 None => setting.check_in_any_release(key, value),
             };
             Some(ConfigError { key: key.to_owned(), message: checked.err()? })
-        })
+        });
+        rejected.or_else(|| self.rejected_protocol(version?))
+    }
+
+    /// The error for an `inter.broker.protocol.version` that is later than `version`.
+    pub fn rejected_protocol(&self, version: Version) -> Option<ConfigError> {
+        Scope::Broker.definition(PROTOCOL_VERSION, line_of(version))?;
+        let value = self.property(PROTOCOL_VERSION)?.value.trim();
+        if !ProtocolVersion::parse(value)?.is_later_than(ReleaseLine(version.major, version.minor))
+        {
+            return None;
+        }
+        let message = format!("{PROTOCOL_VERSION}: Version {value} is not a valid version");
+        Some(ConfigError { key: PROTOCOL_VERSION.to_owned(), message })
     }
 
     /// The lines that another release has, but that `version` ignores.

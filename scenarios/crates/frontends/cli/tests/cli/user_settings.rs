@@ -110,6 +110,12 @@ fn a_release_rejects_a_later_protocol_version() {
         flat(&output).contains("Version 3.5 is not a valid version")
     };
     assert_eq!(["2.8", "3.4-zookeeper", "3.5-zookeeper"].map(rejects), [true, true, false]);
+
+    let (_directory, file) = scenario(
+        "name = 'inline'\nduration = '9s'\n[cluster]\nzookeeper = 1\nbrokers = 1
+        kafka-version = '2.8'\nkafka-config = { 'inter.broker.protocol.version' = '3.5' }",
+    );
+    assert_has(&flat(&rehearsal(&["run", &file])), &["Version 3.5 is not a valid version"]);
 }
 
 #[test]
@@ -120,6 +126,11 @@ fn check_does_not_pass_brokers_that_cannot_reach_each_other() {
     };
     assert_eq!(check("listeners=PLAINTEXT://b:9092"), Some(0));
     assert_ne!(check("listeners=SSL://b:9092\nsecurity.inter.broker.protocol=SSL"), Some(0));
+
+    let (_directory, file) = scenario(
+        "name = 'growth'\nduration = '9s'\ncluster = { controllers = 1, brokers = 1, add-brokers = 1 }",
+    );
+    assert_eq!(rehearsal(&["check", "--settings", &file]).code, Some(0), "a new broker stays down");
 }
 
 #[test]

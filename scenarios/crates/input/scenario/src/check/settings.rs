@@ -13,10 +13,12 @@ use crate::syntax::file_context::FileContext;
 /// configs.
 pub(crate) fn check(scenario: &Scenario, cluster: &Cluster, cx: &FileContext) {
     let section = &scenario.cluster_section;
+    let named = scenario.source.kafka_versions.named();
     let mut settings = None;
     for node in cluster.controllers.first().into_iter().chain(cluster.brokers.first()) {
         let parsed = node.config(section.kafka_mechanisms.apply_to(Mechanisms::of(node.release)));
-        match parsed.and_then(|parsed| node.rejected_setting(None).map_or(Ok(parsed), Err)) {
+        let rejected = node.rejected_setting(None).or_else(|| node.rejected_protocol(named?));
+        match parsed.and_then(|parsed| rejected.map_or(Ok(parsed), Err)) {
             Ok((config, _)) => settings = Some(config),
             Err(error) => {
                 let written = section.controller_config.get(&error.key);
@@ -30,7 +32,6 @@ pub(crate) fn check(scenario: &Scenario, cluster: &Cluster, cx: &FileContext) {
     }
 
     let Some(settings) = settings else { return };
-    let named = scenario.source.kafka_versions.named();
     let line = named.map_or(settings.release.into(), cluster::line_of);
     for topic in &section.topics {
         let is_missing = |key: &&String| {
