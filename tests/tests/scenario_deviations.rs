@@ -210,7 +210,8 @@ fn relevant_unsimulated_features_are_reported_with_the_verdict() {
     ];
     let recent = run(8, &cluster("3.9"), steps, clients);
     assert_eq!(recent.not_simulated, expected);
-    assert_eq!(run(8, &cluster("2.8"), steps, clients).not_simulated, expected[..3]);
+    let on_kafka_2 = [&expected[..3], &[NotSimulated::DefaultAcks]].concat();
+    assert_eq!(run(8, &cluster("2.8"), steps, clients).not_simulated, on_kafka_2);
     assert_eq!(run(8, &cluster("3.9"), "", clients).not_simulated, expected[..1]);
     let report = render::text::short(&recent, &Style { colour: false, width: 200 });
     assert!(report.lines().nth(2).is_some_and(|line| line.contains("`log.dirs`")), "{report}");
@@ -312,6 +313,33 @@ fn a_majority_of_one_wiped_and_one_stale_voter_is_not_allowed_to_lose_metadata()
     let source = std::fs::read_to_string(path).expect("the scenario file is readable");
     let run = run_source(&format!("{source}\n{METADATA_MAY_BE_LOST}"), "test.toml", 1);
     assert_verdict(&run, Verdict::Fail, "committed-metadata-lost");
+}
+
+#[test]
+fn a_recovery_on_a_failing_disk_makes_a_run_of_kafka_4_inconclusive() {
+    let is_doubted = |version: &str, end: &str, fault: &str| {
+        let quorum = if version == "2.8" { "zookeeper" } else { "controllers" };
+        let source = format!(
+            "name = 'disk'\nduration = '40s'
+            cluster.{quorum} = 1\ncluster.brokers = 1\ncluster.kafka-version = '{version}'
+            cluster.topics = [{{ name = 'orders' }}]
+            clients = [{{ id = 'shop', produce = {{ topic = 'orders', batches = 20 }} }}]
+            expect = {{ no-data-loss = true, known-issues = ['recovery-deletes-log'] }}
+            timeline.steps = [
+              {{ at = '10s', do = '{end}', nodes = 'kafka-1' }},
+              {{ at = '15s', do = '{fault}', nodes = 'kafka-1', for = '10s' }},
+              {{ at = '16s', do = 'start', nodes = 'kafka-1' }},
+              {{ at = '26s', do = 'start', nodes = 'kafka-1', best-effort = true }},
+            ]"
+        );
+        let run = run_source(&source, "test.toml", 1);
+        let is_doubted = problems(&run).contains("can delete records");
+        assert!(!is_doubted || run.verdict == Verdict::Inconclusive, "{}", problems(&run));
+        is_doubted
+    };
+    assert!(is_doubted("4.4", "kill", "full-disk") && is_doubted("4.0", "kill", "fail-disk"));
+    assert!(!is_doubted("3.9", "kill", "full-disk") && !is_doubted("2.8", "kill", "full-disk"));
+    assert!(!is_doubted("4.4", "stop", "full-disk"), "a clean shutdown needs no recovery");
 }
 
 #[test]

@@ -269,6 +269,12 @@ impl Faults {
         self.disk_errors.push(DiskErrors { node, directory: None, ended_by: None, to: now });
     }
 
+    /// Whether a fault that awaits its repair makes the node's writes or syncs fail.
+    pub fn has_failing_disk(&self, node: NodeId) -> bool {
+        let mut errors = self.disk_errors.iter().filter(|errors| errors.node == node);
+        errors.any(|errors| errors.ended_by.is_some() && errors.to == Instant::NEVER)
+    }
+
     /// Whether the node's disk has been full, failing or corrupt at any time since `since`.
     pub fn has_disk_errors_since(&self, node: NodeId, since: Instant) -> bool {
         self.disk_errors.iter().any(|errors| errors.node == node && since <= errors.to)

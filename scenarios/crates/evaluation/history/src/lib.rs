@@ -153,6 +153,9 @@ pub struct History {
     pub has_log_gap: bool,
     /// The first broker of the model that truncated a log at a gap between segments, and when.
     pub truncated_at_gap: Option<(NodeId, Instant)>,
+    /// The first broker of the model that began log recovery on a full or failing disk, in a
+    /// release that can then delete a partition's records, and when.
+    pub recovered_on_failing_disk: Option<(NodeId, Instant)>,
 }
 
 /// An exit of a ZooKeeper server, controller or broker that no scenario step requested.

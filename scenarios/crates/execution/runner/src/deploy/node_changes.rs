@@ -7,6 +7,7 @@ use std::rc::Rc;
 use broker::config::KafkaConfig;
 use cluster::{Broker, Cluster, Version, ZooKeeper};
 use kafka_wire::release::KafkaRelease;
+use kafka_wire::release::kraft_mechanisms::RecoveryIoError;
 use machine::{Instant, SortedMap, SortedSet};
 use scenario::node_change::NodeChange;
 use scenario::plan::Plan;
@@ -157,6 +158,16 @@ impl Deployment {
                 }
             }
             self.history.broker_starts(node, config);
+
+            let needs_recovery = self.world.exit_of(node).is_none_or(|(code, _)| code != 0);
+            if self.processes.external.is_none()
+                && config.kraft_mechanisms.recovery_io_error == RecoveryIoError::DeletesLog
+                && config.roles.is_some_and(|roles| roles.broker)
+                && needs_recovery
+                && (self.world.has_full_disk(node) || self.history.faults.has_failing_disk(node))
+            {
+                self.history.recovered_on_failing_disk.get_or_insert((node, self.world.now()));
+            }
         }
 
         if !self.changes.moving.remove(&node) {

@@ -188,8 +188,16 @@ pub(crate) fn changed_voter_address(deployment: &Deployment) -> Option<Inconclus
     None
 }
 
-/// Kafka's recovery keeps a gap between segments, and can lose records. The model lacks that bug.
-pub(crate) fn truncation_at_gap(deployment: &Deployment) -> Option<String> {
+/// Kafka's recovery can lose records, because it keeps a gap between segments, or mistakes an I/O
+/// error for corruption (`LogLoader.recoverLog`). The model lacks both bugs for topic data.
+pub(crate) fn unmodelled_recovery(deployment: &Deployment) -> Option<String> {
+    if let Some((node, at)) = deployment.history.recovered_on_failing_disk {
+        return Some(format!(
+            "at {at}, {} began log recovery on a full or failing disk. Kafka 4 can delete records \
+             then (recovery-deletes-log), which the model does not simulate; try `--engine apache`",
+            deployment.world.name_of(node)
+        ));
+    }
     let (node, at) = deployment.history.truncated_at_gap?;
     Some(format!(
         "at {at}, {} truncated a log at a gap between segments. Kafka keeps such a gap and can \

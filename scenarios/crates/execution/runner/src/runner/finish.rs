@@ -113,7 +113,7 @@ impl Runner<'_> {
             inconclusive.extend(verdict::missing_feature(&not_simulated));
             inconclusive.extend(verdict::changed_voter_address(&self.deployment));
         }
-        if let Some(text) = verdict::truncation_at_gap(&self.deployment) {
+        if let Some(text) = verdict::unmodelled_recovery(&self.deployment) {
             // From here on the run is not Kafka's, so it supports none of the user's claims. A run
             // that has none and tolerates all of Kafka's known bugs also tolerates this one.
             let has_claims = !expectations.is_empty()
