@@ -1,5 +1,6 @@
 import java.io.IOException;
 import java.io.OutputStream;
+import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -36,7 +37,7 @@ public final class FullDisk {
     private final Path small;
     /** On another file system: the configuration, the metadata log and the node's output. */
     private final Path large;
-    private Process node;
+    private volatile Process node;
 
     private FullDisk(Path disk) throws IOException {
         small = Files.createTempDirectory(disk, "reproducer");
@@ -50,10 +51,12 @@ public final class FullDisk {
             System.exit(2);
         }
         var reproducer = new FullDisk(disk);
+        Runtime.getRuntime().addShutdownHook(new Thread(reproducer::cleanUp));
         try {
             System.out.println(reproducer.losesRecords() ? "REPRODUCED" : "not reproduced");
-        } finally {
-            reproducer.cleanUp();
+        } catch (IllegalStateException e) {
+            System.err.println(Files.readString(reproducer.large.resolve("output")));
+            throw e;
         }
     }
 
@@ -65,6 +68,7 @@ public final class FullDisk {
         }
         Path filler = small.resolve("filler");
         long fillerBytes = Files.getFileStore(small).getUsableSpace() - FREE_BYTES;
+        require(fillerBytes >= 0, "the file system has less than 1.2 MB free");
         Files.write(filler, new byte[(int) fillerBytes]);
         long[] acknowledged = produceUntilFull();
         require(node.waitFor(60, TimeUnit.SECONDS), "the node did not exit on the full disk");
@@ -169,11 +173,15 @@ public final class FullDisk {
         }
     }
 
-    private void cleanUp() throws IOException, InterruptedException {
+    private void cleanUp() {
         if (node != null) {
-            node.destroyForcibly().waitFor();
+            node.destroyForcibly().onExit().join();
         }
-        Utils.delete(small.toFile());
-        Utils.delete(large.toFile());
+        try {
+            Utils.delete(small.toFile());
+            Utils.delete(large.toFile());
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
     }
 }
