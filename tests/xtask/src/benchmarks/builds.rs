@@ -29,7 +29,10 @@ pub fn table(_rehearsal: &Path) -> Result<String> {
         ("the same with `debug` and `incremental` off for dependencies", &fast, "test"),
     ] {
         let mut cargo = command::in_root(Path::new("cargo"), line);
-        cargo.current_dir(directory).env_remove("CARGO_TARGET_DIR").env_remove("CARGO_INCREMENTAL");
+        cargo.current_dir(directory);
+        for variable in ["CARGO_TARGET_DIR", "CARGO_INCREMENTAL", "RUSTC_WRAPPER"] {
+            cargo.env_remove(variable);
+        }
         let usage = measure(&cargo, &[0])?;
         rows.push([
             place.to_owned(),

@@ -22,7 +22,9 @@ pub fn simulations(rehearsal: &Path) -> Result<String> {
         ("100 runs with random faults, at 50 batches per second", fixed_load, false),
     ] {
         let run = in_root(rehearsal, line);
-        let usage = measure(&run, &[0])?;
+        // A sweep runs all its seeds, even if one is inconclusive or has an unexplained violation.
+        let exit_codes: &[i32] = if line.starts_with("sweep") { &[0, 2, 5] } else { &[0] };
+        let usage = measure(&run, exit_codes)?;
         let mut instructions = String::new();
         if counts_instructions {
             instructions = format!("{:.0}", million_instructions(&run)?);
