@@ -20,6 +20,7 @@ pub fn line_of(version: Version) -> ReleaseLine {
 impl Cluster {
     /// Reviews the settings for a version that a scenario or an option names instead of the files'.
     pub fn review_release(&mut self, version: Version) {
+        self.findings.retain(|finding| finding.rule != FindingCode::ApproximatedKafka);
         self.review_settings(Some(version));
         let mut findings = Vec::new();
         for node in self.kafka_nodes() {

@@ -103,13 +103,18 @@ fn brokers(lines: &[&str]) -> tempfile::TempDir {
 #[test]
 fn a_release_rejects_a_later_protocol_version() {
     let directory = brokers(&["listeners=PLAINTEXT://a:9092\ninter.broker.protocol.version=3.5"]);
-    let path = &directory.path().display().to_string();
-    let rejects = |version| {
-        let output =
-            rehearsal(&["what-if", path, "--lose", "any broker", "--kafka-version", version]);
-        flat(&output).contains("Version 3.5 is not a valid version")
+    let rejects = |version: &str| {
+        let file = directory.path().join("scenario.toml");
+        let text = format!(
+            "name = 'pinned'\nduration = '9s'
+            cluster = {{ from = ['server-0.properties'], kafka-version = '{version}' }}"
+        );
+        std::fs::write(&file, text).expect("the file is written");
+        let output = flat(&rehearsal(&["run", &file.display().to_string()]));
+        assert!(!output.contains("no Kafka version specified"), "{output}");
+        output.contains("Version 3.5 is not a valid version")
     };
-    assert_eq!(["2.8", "3.4-zookeeper", "3.5-zookeeper"].map(rejects), [true, true, false]);
+    assert_eq!(["2.8", "3.4", "3.5"].map(rejects), [true, true, false]);
 
     let (_directory, file) = scenario(
         "name = 'inline'\nduration = '9s'\n[cluster]\nzookeeper = 1\nbrokers = 1
