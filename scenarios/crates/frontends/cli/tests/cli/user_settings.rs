@@ -118,7 +118,7 @@ fn a_release_rejects_a_later_protocol_version() {
 
     let (_directory, file) = scenario(
         "name = 'inline'\nduration = '9s'\n[cluster]\nzookeeper = 1\nbrokers = 1
-        kafka-version = '2.8'\nkafka-config = { 'inter.broker.protocol.version' = '3.5' }",
+        kafka-version = '3.4'\nkafka-config = { 'inter.broker.protocol.version' = '3.5' }",
     );
     assert_has(&flat(&rehearsal(&["run", &file])), &["Version 3.5 is not a valid version"]);
 }
