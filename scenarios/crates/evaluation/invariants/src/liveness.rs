@@ -345,6 +345,9 @@ pub struct ProduceResponse {
 
 struct OldestRequest {
     sent_at: Instant,
+    /// The pending batches that were sent at that time. After a reconnection, they are in several
+    /// requests, so a response may only reduce their number.
+    batches: usize,
     oldest_since: Instant,
 }
 
@@ -355,13 +358,17 @@ impl ProduceResponse {
         let before = std::mem::take(&mut self.oldest_requests);
         for (client, batch) in pending_batches(cx) {
             let Some((sent, to)) = batch.last_sent else { continue };
-            let request = OldestRequest { sent_at: sent, oldest_since: cx.state.now };
+            let request = OldestRequest { sent_at: sent, batches: 0, oldest_since: cx.state.now };
             let oldest = self.oldest_requests.entry((client, to)).or_insert(request);
-            oldest.sent_at = oldest.sent_at.min(sent);
+            if sent < oldest.sent_at {
+                (oldest.sent_at, oldest.batches) = (sent, 0);
+            }
+            oldest.batches += usize::from(sent == oldest.sent_at);
         }
         for (key, oldest) in &mut self.oldest_requests {
             if let Some(previous) = before.get(key)
                 && previous.sent_at == oldest.sent_at
+                && previous.batches <= oldest.batches
             {
                 oldest.oldest_since = previous.oldest_since;
             }
