@@ -228,7 +228,10 @@ fn the_waits_for_a_producers_partitions_add_up_to_its_outage() {
         waits.iter().find(|wait| wait.is_outage).expect("the leader failed").period
     };
     let (first, second) = (first_outage("t-0"), first_outage("t-1"));
-    assert_eq!((first.from, first.to.max(second.to)), (outage.from, outage.to));
+    assert_eq!(first.from, outage.from);
+    // The outage ends with the first acknowledgement, and the waits end with the backlog.
+    let backlog = first.to.max(second.to).zip(outage.to).map(|(last, to)| last - to);
+    assert!(backlog.is_some_and(|time| time.as_millis() < 100), "{backlog:?}");
     assert!(first.from.as_secs() < 16 && second.from.as_secs() >= 19, "{first:?} {second:?}");
 }
 

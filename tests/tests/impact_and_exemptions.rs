@@ -32,7 +32,8 @@ fn records_buffered_for_a_dead_broker_count_as_waiting() {
         };
         assert!(outage.to.is_none() && outage.from.abs_diff(run.steps[0].at).as_millis() < 100);
         assert_eq!(p.offered, p.acknowledged + p.waiting);
-        assert_eq!(p.oldest_waiting, run.end() - outage.from);
+        // The oldest record may have been sent just before the last acknowledgement arrived.
+        assert!((p.oldest_waiting - (run.end() - outage.from)).as_millis() < 10);
     }
 }
 

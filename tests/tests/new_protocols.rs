@@ -133,7 +133,7 @@ const NEW_MEMBER: &str = r#"group-id = "g", protocol = "consumer""#;
 fn a_slow_consumers_initial_backlog_is_lag() {
     let consume = r#"group-id = "g", processing-time = "1s", max-poll-records = 1"#;
     let settings = explanation(&run("", "batches = 1, records = 90", consume, ""));
-    assert!(settings.contains("consumers lagged behind topic"), "{settings}");
+    assert!(settings.contains("Consumer c lagged from 5.3 s to the end"), "{settings}");
 }
 
 #[test]

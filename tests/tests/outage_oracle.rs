@@ -219,7 +219,11 @@ impl NaiveObserver {
             "{context}"
         );
 
-        assert_eq!(outages(run, "produce(p)"), self.outages(run), "{context}");
+        let (reported, observed) = (outages(run, "produce(p)"), self.outages(run));
+        let agree = reported.iter().zip(&observed).all(|(outage, waits)| {
+            covers(*outage, *waits, end) && waits.0 <= outage.0 && outage.1 <= waits.1
+        });
+        assert!(agree && reported.len() == observed.len(), "{reported:?} {observed:?} {context}");
     }
 
     /// The intervals during which some `send` call waited for more than a second or failed.
@@ -247,7 +251,11 @@ impl NaiveObserver {
                 .and_then(|times| times.range(send.completed_at..).next());
             let killed_at = kills.iter().find(|at| **at >= send.completed_at);
             let until = later.into_iter().chain(killed_at).min();
-            waits.push((send.returned_at, until.copied().unwrap_or(NEVER)));
+            let earlier = successes
+                .get(&send.partition)
+                .and_then(|times| times.range(..send.completed_at).next_back());
+            let from = send.returned_at.max(earlier.copied().unwrap_or(0));
+            waits.push((from, until.copied().unwrap_or(NEVER)));
         }
 
         waits.sort_unstable();
@@ -269,7 +277,7 @@ impl NaiveObserver {
         assert_eq!(consumer.read + consumer.duplicated, self.records_read, "{context}");
         let reported = outages(run, "consume(c)");
         let is_reported =
-            |from, to| reported.iter().any(|outage| outage.0 <= from && to <= outage.1);
+            |from, to| reported.iter().any(|outage| covers(*outage, (from, to), NEVER));
         let has_lost = run.clients[0].lost > 0
             || run.coverage_points.iter().any(|point| point == "position-reset");
 
@@ -334,7 +342,16 @@ impl NaiveObserver {
     }
 }
 
+/// An operation's slow periods, and its outages outside them.
 fn outages(run: &Run, operation: &str) -> Vec<(u64, u64)> {
-    let own = run.impact.outages.iter().filter(|outage| outage.operation == operation);
+    let own = run.impact.episodes().into_iter().filter(|outage| outage.operation == operation);
     own.map(|outage| (outage.from.micros(), outage.to.map_or(NEVER, Micros::micros))).collect()
+}
+
+/// Whether the waits from `from` to `to` are reported. Up to a second of slowness around an outage
+/// is not.
+fn covers(reported: (u64, u64), (from, to): (u64, u64), end: u64) -> bool {
+    reported.0.saturating_sub(from) + to.min(end).saturating_sub(reported.1) <= SECOND
+        && reported.0 < to
+        && from < reported.1
 }

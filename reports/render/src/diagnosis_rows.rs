@@ -164,13 +164,13 @@ fn select_mitigations(diagnoses: &[Diagnosis], limit: usize) -> Vec<&Experiment>
     shown
 }
 
-/// The first change not yet shown that does a harm other than causing further outages.
+/// The first change not yet shown that does a harm other than further outages or less work.
 fn select_harmful_change<'d>(
     diagnosis: &'d Diagnosis,
     shown: &[&Experiment],
 ) -> Option<&'d Experiment> {
     diagnosis.experiments.iter().find(|experiment| {
-        !matches!(experiment.harm, None | Some(Harm::OtherOutages))
+        !matches!(experiment.harm, None | Some(Harm::OtherOutages | Harm::LessWork))
             && shown.iter().all(|other| other.change != experiment.change)
     })
 }
@@ -224,6 +224,7 @@ pub fn experiment_text(experiment: &Experiment, diagnosis: &Diagnosis, run: &Run
         }
         (_, Some(Harm::Violation(invariant))) => format!("then {invariant} is violated"),
         (_, Some(Harm::LastingOutage)) => "then an outage lasts until the end".to_owned(),
+        (_, Some(Harm::LessWork)) => "fewer records are written or read".to_owned(),
         (_, Some(Harm::WithoutFaults)) => "it disturbs the cluster even without faults".to_owned(),
         (_, Some(_)) => "other outages outweigh that".to_owned(),
     };

@@ -36,7 +36,8 @@ impl<'a> Explanation<'a> {
     /// The outage at time `at` (in µs) or, by default, the run's main subject.
     pub fn subject(run: &Run, at: Option<u64>) -> Option<Subject> {
         let Some(at) = at else { return run.main_subject() };
-        let kinds = [IncidentKind::Outage, IncidentKind::QuorumOutage, IncidentKind::Stall];
+        use IncidentKind::{Outage, QuorumOutage, Slowness, Stall};
+        let kinds = [Outage, Slowness, QuorumOutage, Stall];
         let mut incidents = kinds.into_iter().flat_map(|kind| run.impact.incidents_of(kind));
         let ongoing = incidents.find(|Incident { period, .. }| {
             period.from.micros() <= at && period.to.is_none_or(|to| at <= to.micros())

@@ -50,8 +50,14 @@ pub fn headline(run: &Run) -> String {
     }
 
     sentences.extend(subjects.iter().filter_map(|subject| sentence(*subject, run)));
-    if !subjects.iter().any(|subject| matches!(subject, Subject::Incident(IncidentKind::Outage, _)))
-    {
+    let leads = |wanted| {
+        subjects
+            .iter()
+            .any(|subject| matches!(subject, Subject::Incident(kind, _) if *kind == wanted))
+    };
+    let is_only_slow = leads(IncidentKind::Slowness)
+        && impact.outages.iter().all(|outage| outage.slow_period.is_some() && outage.is_brief());
+    if !leads(IncidentKind::Outage) && !is_only_slow {
         sentences.extend(outages(run));
     }
 
@@ -240,13 +246,7 @@ fn describe(run: &Run, outages: &[&Outage]) -> String {
             None => groups.push((impact, vec![topic])),
         }
     }
-    let longest = outages.iter().max_by_key(|outage| run.length_of(outage));
 
-    let at_times = match longest {
-        Some(outage) if outage.symptom == Symptom::ReadsLate => "slow or ",
-        Some(outage) if outage.longest_stretch.is_some() => "intermittently ",
-        _ => "",
-    };
     let mut clauses = Vec::new();
     if groups.len() > 1 && topics.len() > TOPICS_MAX {
         clauses.push(format!("{} were fully or partly unavailable", topic_list(&topics)));
@@ -255,7 +255,7 @@ fn describe(run: &Run, outages: &[&Outage]) -> String {
             let part = if *is_partial { "some partitions of " } else { "" };
             let verb = if *is_partial || names.len() > 1 { "were" } else { "was" };
             let topics = topic_list(names);
-            clauses.push(format!("{part}{topics} {verb} {at_times}unavailable to {clients}"));
+            clauses.push(format!("{part}{topics} {verb} unavailable to {clients}"));
         }
     }
 
@@ -267,7 +267,7 @@ fn describe(run: &Run, outages: &[&Outage]) -> String {
     if !clients.is_empty() {
         let noun = if clients.len() == 1 { "client" } else { "clients" };
         let names = first_names(&Vec::from_iter(clients), TOPICS_MAX);
-        clauses.push(format!("{noun} {names} {at_times}could not use ZooKeeper"));
+        clauses.push(format!("{noun} {names} could not use ZooKeeper"));
     }
     clauses.join(", and ")
 }

@@ -199,6 +199,7 @@ fn missing_records(run: &Run) -> Vec<String> {
             "of them with an acknowledgement that reached no producer",
         ),
         (impact.never_stored.values().sum(), "sent with acks=0 and never stored"),
+        (impact.expired_unread, "deleted by retention before a consumer read them"),
         (impact.duplicated, "duplicated"),
         (client_total(run, |client| client.rejected), "rejected"),
         (client_total(run, |client| client.expired), "expired in the producer"),

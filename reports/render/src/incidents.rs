@@ -56,6 +56,11 @@ pub(crate) fn sentence(incident: &Incident<'_>, run: &Run) -> String {
             let outage = &impact.commit_outages[index];
             format!("Consumer {} {} {when}.", outage.member, missed_commits(outage))
         }
+        IncidentKind::Slowness => {
+            let mut text = slowness(&[&impact.slow_periods[index]], &when);
+            text[..1].make_ascii_uppercase();
+            format!("{text}.")
+        }
         IncidentKind::Stall => stall_sentence(&impact.stalls[index], &when, impact),
         IncidentKind::FailedOperation => {
             let result = if period.to.is_some() { "failed" } else { "did not finish" };
@@ -83,7 +88,13 @@ pub(crate) fn share_row(first: &Incident<'_>, later: &Incident<'_>, impact: &Imp
     let is_similar = match first.kind {
         IncidentKind::CommitOutage => return has_same_subject,
         IncidentKind::NodeFailure => are_alike(&impact.node_failures[a], &impact.node_failures[b]),
-        IncidentKind::Outage => are_similar_outages(&impact.outages[a], &impact.outages[b]),
+        IncidentKind::Outage | IncidentKind::Slowness => {
+            let [first, later] = [a, b].map(|index| impact.client_period(first.kind, index));
+            // All outages of a slow period share a row.
+            let start = |outage: &Outage| outage.slow_period.map_or(outage.from, |slow| slow.from);
+            return are_similar_outages(first, later)
+                && start(first).abs_diff(start(later)) < SIMULTANEOUS;
+        }
         IncidentKind::Partition => impact.partitions[a].state == impact.partitions[b].state,
         IncidentKind::Stall => {
             let kind = impact.stalls[a].kind;
@@ -127,6 +138,16 @@ pub(crate) fn row(group: &[Incident<'_>], run: &Run) -> Option<(Rank, String)> {
                 Rank::Other
             };
             (rank, client_outage(&outages, &length))
+        }
+        IncidentKind::Slowness => {
+            let mut periods = details(group, &impact.slow_periods);
+            periods.retain(|slow| outlasts_its_outages(slow, run));
+            if periods.is_empty() {
+                return None;
+            }
+            let length = how_long_at_most(periods.iter().map(|slow| slow.period()));
+            let is_brief = periods.iter().all(|slow| slow.is_brief());
+            (if is_brief { Rank::Detail } else { Rank::Other }, slowness(&periods, &length))
         }
         IncidentKind::Partition => partitions(&details(group, &impact.partitions), &length, run),
         IncidentKind::CommitOutage => {
@@ -180,7 +201,6 @@ fn are_similar_outages(first: &Outage, later: &Outage) -> bool {
     has_same_symptom
         && first.work == later.work
         && first.is_rejected == later.is_rejected
-        && first.longest_stretch.is_some() == later.longest_stretch.is_some()
         && first.is_closing == later.is_closing
 }
 
@@ -378,11 +398,29 @@ pub fn quorum_outage(outage: &QuorumOutage) -> String {
     format!("no quorum {length}: {left}{others}, {needed}; {blocked}")
 }
 
-/// Describes similar outages that start at about the same time.
-fn client_outage(outages: &[&Outage], length: &str) -> String {
+/// Whether a slow period tells the reader more than its outages do.
+fn outlasts_its_outages(slow: &Outage, run: &Run) -> bool {
+    slow.longest_stretch.is_none_or(|longest| {
+        !slow.is_brief() && run.length_of(slow) > longest + longest.min(2 * SIMULTANEOUS)
+    })
+}
+
+/// Describes similar slow periods that start at about the same time.
+fn slowness(periods: &[&Outage], length: &str) -> String {
+    let who = victims(periods);
+    let longest = periods.iter().filter_map(|slow| slow.longest_wait).max().unwrap_or_default();
+    let longest = length_text(longest);
+    match periods[0].symptom {
+        Symptom::ReadsLate => format!("{who} lagged {length}, by up to {longest}"),
+        symptom if symptom.is_failure() => format!("{who} had intermittent errors {length}"),
+        _ => format!("{who} had delays of up to {longest} {length}"),
+    }
+}
+
+fn victims(outages: &[&Outage]) -> String {
     let first = outages[0];
     let victims = distinct(outages.iter().map(|outage| outage.victim()));
-    let who = match (victims.len(), first.work) {
+    match (victims.len(), first.work) {
         (1, _) => first.victim(),
         _ if first.symptom == Symptom::NoMemberReads => first_names(&victims, NAMES_MAX),
         (_, work) => {
@@ -393,8 +431,13 @@ fn client_outage(outages: &[&Outage], length: &str) -> String {
             };
             format!("{noun} {}", names(outages.iter().map(|outage| outage.client.clone())))
         }
-    };
+    }
+}
 
+/// Describes similar outages that start at about the same time, or in the same slow period.
+fn client_outage(outages: &[&Outage], length: &str) -> String {
+    let first = outages[0];
+    let who = victims(outages);
     let partitions = names(outages.iter().flat_map(|outage| outage.partitions.iter().cloned()));
     let place = if partitions.is_empty() { partitions } else { format!(" on {partitions}") };
     let absent = names(outages.iter().flat_map(|outage| outage.absent_members.iter().cloned()));
@@ -416,10 +459,14 @@ fn client_outage(outages: &[&Outage], length: &str) -> String {
 
     let errors = distinct(outages.iter().flat_map(|outage| outage.errors.iter().cloned()));
     let mut text = format!("{who} {what} {length}");
-    let stretches: Option<Vec<_>> = outages.iter().map(|outage| outage.longest_stretch).collect();
-    if let Some(longest) = stretches.and_then(|all| all.into_iter().max()) {
-        text =
-            format!("{who} {what} on and off {length}, at most {} at a time", length_text(longest));
+    let operations = distinct(outages.iter().map(|outage| outage.operation.clone()));
+    if operations.len() < outages.len()
+        && let Some(to) = outages.iter().filter_map(|outage| outage.to).max()
+    {
+        let span = how_long(Period { from: first.from, to: Some(to) });
+        let longest = outages.iter().map(|outage| outage.period().length(to)).max();
+        let longest = length_text(longest.unwrap_or_default());
+        text = format!("{who} {what} on and off {span}, at most {longest} at a time");
     }
 
     if !errors.is_empty() {

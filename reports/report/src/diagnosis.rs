@@ -96,6 +96,8 @@ pub enum Harm {
     Violation(String),
     /// An outage lasted until the end of the run.
     LastingOutage,
+    /// The clients wrote or read clearly less.
+    LessWork,
     /// Other outages outweighed the gain.
     OtherOutages,
     /// A run without any step had outages, ISR shrinks, leader changes or violations.

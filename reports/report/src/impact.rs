@@ -18,6 +18,9 @@ use crate::time::{Period, optional_seconds, seconds};
 pub struct Impact {
     /// The client outages, ordered by start time.
     pub outages: Vec<Outage>,
+    /// The periods in which a client waited for more than a second, but also made progress, ordered
+    /// by start time. Such a period may contain outages.
+    pub slow_periods: Vec<Outage>,
     /// The waits of each client and admin tool, partition by partition.
     #[serde(skip)]
     pub waits: BTreeMap<String, ClientWaits>,
@@ -65,6 +68,8 @@ pub struct Impact {
     pub duplicated: u64,
     /// Committed records that a consumer or group skipped.
     pub skipped: u64,
+    /// Records that retention deleted before a consumer or group had read them.
+    pub expired_unread: u64,
     /// Records that a group received again, for example after a rebalance.
     pub redelivered: u64,
     /// The periods of at least one second in which a partition was offline or under min ISR,
@@ -88,7 +93,7 @@ pub struct RecordLoss {
     #[serde(rename = "internal")]
     pub is_internal: bool,
     /// The `allowed-losses` rule that matches the loss (`disk-loss`, `acks=1`), [`NO_COPY_LEFT`],
-    /// [`ABORTED_AFTER_COMMIT`] or [`UNEXPLAINED_LOSS`].
+    /// [`ABORTED_AFTER_COMMIT`], [`DELETED_EARLY`] or [`UNEXPLAINED_LOSS`].
     pub cause: String,
     /// The number of records.
     pub records: u64,
@@ -98,6 +103,8 @@ pub struct RecordLoss {
 pub const NO_COPY_LEFT: &str = "no-copy-left";
 /// The loss cause for records that a marker aborted although their producer's commit succeeded.
 pub const ABORTED_AFTER_COMMIT: &str = "aborted-after-commit";
+/// The loss cause for records that retention deleted before they were `retention.ms` old.
+pub const DELETED_EARLY: &str = "deleted-early";
 /// The loss cause for records that the leader acknowledged before they were replicated.
 pub const ACKS_ONE_LOSS: &str = "acks=1";
 /// The loss cause if no loss rule applies.
@@ -208,6 +215,14 @@ impl Impact {
             "{partitions} may have lost records: all replicas are on disks that lost power or \
              were corrupted, and no broker has verified its copy since"
         ))
+    }
+
+    /// The slow periods, and the outages outside them: each time that a client was in trouble.
+    pub fn episodes(&self) -> Vec<&Outage> {
+        let separate = self.outages.iter().filter(|outage| outage.slow_period.is_none());
+        let mut episodes = Vec::from_iter(separate.chain(&self.slow_periods));
+        episodes.sort_by_key(|episode| (episode.from, &episode.operation));
+        episodes
     }
 
     /// Whether a client was still unavailable at the end of the run.

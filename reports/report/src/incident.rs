@@ -43,6 +43,8 @@ pub enum IncidentKind {
     NodeFailure,
     /// One of [`Impact::outages`].
     Outage,
+    /// One of [`Impact::slow_periods`].
+    Slowness,
     /// One of [`Impact::partitions`].
     Partition,
     /// One of [`Impact::commit_outages`].
@@ -130,6 +132,12 @@ impl Impact {
             .filter_map(|incident| Some((incident.unavailable.clone()?, incident)))
     }
 
+    /// The details of an [`IncidentKind::Outage`] or an [`IncidentKind::Slowness`].
+    pub fn client_period(&self, kind: IncidentKind, index: usize) -> &Outage {
+        let list = if kind == IncidentKind::Slowness { &self.slow_periods } else { &self.outages };
+        &list[index]
+    }
+
     fn positions(&self) -> impl Iterator<Item = (IncidentKind, usize)> {
         use IncidentKind::*;
         let lists = [
@@ -137,6 +145,7 @@ impl Impact {
             (ControllerOutage, self.controller_outages.len()),
             (NodeFailure, self.node_failures.len()),
             (Outage, self.outages.len()),
+            (Slowness, self.slow_periods.len()),
             (Partition, self.partitions.len()),
             (CommitOutage, self.commit_outages.len()),
             (Stall, self.stalls.len()),
@@ -190,12 +199,17 @@ impl Impact {
             }
             IncidentKind::Outage => {
                 let outage = &self.outages[index];
-                let (subject, noun) = describe_outage(outage);
+                let (subject, noun) = describe_outage("outage", outage);
                 Incident {
                     unavailable: Some(outage.operation.clone()),
                     is_expected: outage.expected.is_some(),
                     ..new(subject, outage.period(), &noun)
                 }
+            }
+            IncidentKind::Slowness => {
+                let slow = &self.slow_periods[index];
+                let (subject, noun) = describe_outage("slowness", slow);
+                new(subject, slow.period(), &noun)
             }
             IncidentKind::Partition => {
                 let outage = &self.partitions[index];
@@ -243,6 +257,10 @@ impl Impact {
         other: &'o Self,
     ) -> Vec<Incident<'o>> {
         let mut found = Vec::from_iter(other.incidents_of(incident.kind));
+        // Slowness that has become an outage has not gone away.
+        if incident.kind == IncidentKind::Slowness {
+            found.extend(other.incidents_of(IncidentKind::Outage));
+        }
         found.retain(|again| {
             let (first, second) = (incident.index, again.index);
             let has_same_subject = again.subject == incident.subject;
@@ -267,7 +285,7 @@ pub(crate) fn moment(at: Duration) -> Period {
     Period { from: at, to: Some(at) }
 }
 
-fn describe_outage(outage: &Outage) -> (IncidentSubject<'_>, String) {
+fn describe_outage<'a>(noun: &str, outage: &'a Outage) -> (IncidentSubject<'a>, String) {
     let topic = outage.topic.as_deref();
     let subject = match &outage.group {
         Some(group) => IncidentSubject::Members { group, topic },
@@ -275,7 +293,7 @@ fn describe_outage(outage: &Outage) -> (IncidentSubject<'_>, String) {
     };
     let is_of_group = outage.symptom == Symptom::NoMemberReads;
     let victim = if is_of_group { outage.victim() } else { outage.client.clone() };
-    (subject, format!("outage of {victim}"))
+    (subject, format!("{noun} of {victim}"))
 }
 
 fn describe_stall(Stall { kind, name, .. }: &Stall) -> (IncidentSubject<'_>, String) {

@@ -10,7 +10,7 @@ use crate::rule::Rule;
 use crate::run::{Outage, Run, Violation};
 use crate::style::format_length;
 use crate::subject::{Amount, NOTABLE, Subject};
-use crate::time::Period;
+use crate::time::{Period, covered_time};
 
 /// A report that explained more subjects would not fit a screen.
 const LEADING_MAX: usize = 3;
@@ -152,19 +152,6 @@ impl Subject {
     }
 }
 
-/// The time that the periods cover, in a run that ends at `end`.
-fn covered_time(mut periods: Vec<Period>, end: Duration) -> Duration {
-    periods.sort_by_key(|period| period.from);
-    let mut covered = Duration::ZERO;
-    let mut counted_to = Duration::ZERO;
-    for period in periods {
-        let to = period.to.unwrap_or(end).max(counted_to);
-        covered += to.saturating_sub(period.from.max(counted_to));
-        counted_to = to;
-    }
-    covered
-}
-
 /// An invariant that is violated in another way has not been fixed, but all expectations share one
 /// name.
 fn is_same_failure(violation: &Violation, other: &Violation) -> bool {
@@ -206,7 +193,9 @@ impl Run {
         let mut others: BTreeMap<_, Vec<Incident<'_>>> = BTreeMap::new();
         for incident in impact.incidents() {
             let is_internal = matches!(incident.subject, IncidentSubject::Partition(name) if name.starts_with("__"));
-            if !RANKED_KINDS.contains(&incident.kind) && !is_internal {
+            let is_brief = incident.kind == IncidentKind::Slowness
+                && impact.slow_periods[incident.index].is_brief();
+            if !RANKED_KINDS.contains(&incident.kind) && !is_internal && !is_brief {
                 // What happens to a node may explain the rest, so it comes first.
                 let is_node = matches!(incident.subject, IncidentSubject::Node(_));
                 others.entry((!is_node, incident.kind)).or_default().push(incident);
@@ -325,7 +314,8 @@ impl Run {
         if self.impact.redelivered > 0 {
             return Some(Subject::RedeliveredRecords);
         }
-        self.longest(self.impact.incidents_of(IncidentKind::ControllerOutage))
+        self.longest(self.impact.incidents_of(IncidentKind::Slowness))
+            .or_else(|| self.longest(self.impact.incidents_of(IncidentKind::ControllerOutage)))
             .or_else(|| self.longest(self.impact.incidents_of(IncidentKind::QuorumOutage)))
     }
 }

@@ -1,4 +1,4 @@
-//! Client outages: periods in which a client's requests failed or stalled.
+//! Client outages, in which a client had work and made no progress, and slow periods.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +8,8 @@ use serde::Serialize;
 
 use crate::time::{Period, optional_seconds, seconds};
 
-/// A period in which a client's requests failed or stalled.
+/// A period in which a client had work and made no progress, in a partition or at all. The same
+/// details describe each of [`Impact::slow_periods`](crate::impact::Impact::slow_periods).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Outage {
@@ -17,7 +18,7 @@ pub struct Outage {
     /// The id of the client: `p1`.
     pub client: String,
     /// The client's consumer group. An outage with the symptom [`Symptom::NoMemberReads`] belongs
-    /// to this group, and `client` is merely its first running member.
+    /// to this group, and `client` is merely one of its members.
     pub group: Option<String>,
     /// The members of the group that were paused or down during the outage.
     pub absent_members: Vec<String>,
@@ -29,9 +30,15 @@ pub struct Outage {
     /// The end of the outage; `None` if it lasted until the end of the run.
     #[serde(serialize_with = "optional_seconds")]
     pub to: Option<Duration>,
-    /// If the outage consists of separate waits, with progress in between: the longest of them.
+    /// For a slow period with outages: the length of the longest.
     #[serde(serialize_with = "optional_seconds")]
     pub longest_stretch: Option<Duration>,
+    /// For a slow period: the longest time that a record or a request waited.
+    #[serde(serialize_with = "optional_seconds", skip_serializing_if = "Option::is_none")]
+    pub longest_wait: Option<Duration>,
+    /// The slow period that the outage is a part of, if any.
+    #[serde(skip)]
+    pub slow_period: Option<Period>,
     /// The client's workload type.
     pub work: Work,
     /// The symptom that the client observed.
@@ -74,6 +81,8 @@ impl Outage {
             absent_members: Vec::new(),
             is_closing: false,
             longest_stretch: None,
+            longest_wait: None,
+            slow_period: None,
             errors: Vec::new(),
             from,
             to: None,
@@ -102,7 +111,7 @@ impl Outage {
             Symptom::Fails => self.work == Work::ZooKeeper,
             _ => true,
         };
-        self.longest_stretch.unwrap_or(to - self.from) <= Duration::from_secs(3) && has_only_waited
+        self.longest_wait.unwrap_or(to - self.from) <= Duration::from_secs(3) && has_only_waited
     }
 
     /// Who had the outage: `producer p1`, `group billing`.

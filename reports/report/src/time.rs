@@ -100,3 +100,16 @@ impl Period {
         self.to.is_none_or(|to| other.from <= to) && other.to.is_none_or(|to| self.from <= to)
     }
 }
+
+/// The time that the periods cover, in a run that ends at `end`.
+pub fn covered_time(mut periods: Vec<Period>, end: Duration) -> Duration {
+    periods.sort_by_key(|period| period.from);
+    let mut covered = Duration::ZERO;
+    let mut counted_to = Duration::ZERO;
+    for period in periods {
+        let to = period.to.unwrap_or(end).max(counted_to);
+        covered += to.saturating_sub(period.from.max(counted_to));
+        counted_to = to;
+    }
+    covered
+}

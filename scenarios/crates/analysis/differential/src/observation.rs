@@ -518,9 +518,10 @@ impl Observer {
 
     fn accounting(&self, client: &report::run::ClientSummary, run: &Run) -> RecordAccounting {
         let name = &client.operation;
-        let outages = run.impact.outages.iter().filter(|outage| outage.operation == *name);
+        // A single late response can split an outage, so only whole episodes are comparable.
+        let outages = run.impact.episodes().into_iter().filter(|outage| outage.operation == *name);
         let outages = outages.map(|outage| ObservedOutage {
-            from: outage.from.micros() / MICROS_PER_MS,
+            from: noticed_at(outage, run).micros() / MICROS_PER_MS,
             to: outage.to.map(|to| to.micros() / MICROS_PER_MS),
         });
         let errors = self.errors.get(&client.id);
@@ -584,4 +585,14 @@ impl fmt::Display for PartitionState {
         }
         Ok(())
     }
+}
+
+/// A recording has what each client noticed, and a client that is down notices nothing.
+fn noticed_at(outage: &report::run::Outage, run: &Run) -> std::time::Duration {
+    let steps = run.steps.iter().filter(|step| {
+        outage.absent_members.contains(&outage.client)
+            && step.nodes.contains(&outage.client)
+            && outage.to.is_none_or(|to| step.at < to)
+    });
+    steps.map(|step| step.at).fold(outage.from, Ord::max)
 }

@@ -459,14 +459,10 @@ fn longest_outage(run: &Run) -> Option<std::time::Duration> {
     run.impact.outages.iter().map(|outage| run.length_of(outage)).max()
 }
 
-/// An outage can consist of consecutive short waits, so its length is capped at the longest single
-/// wait unless a send has failed.
+/// The longest outage, or the longest wait in a slow period.
 fn longest_producer_wait(run: &Run) -> std::time::Duration {
-    let outage = longest_outage(run).unwrap_or_default();
-    if run.clients.iter().any(|client| client.rejected + client.given_up > 0) {
-        return outage;
-    }
-    outage.min(run.clients.iter().map(|client| client.longest_wait).max().unwrap_or_default())
+    let waits = run.impact.slow_periods.iter().filter_map(|slow| slow.longest_wait);
+    waits.chain(longest_outage(run)).max().unwrap_or_default()
 }
 
 /// Why the operation did not finish; `None` if it did. `last_roll` is the status of the last

@@ -70,8 +70,18 @@ pub fn evaluate(
         unmet: Vec::new(),
     };
 
+    // An entry may describe a whole slow period, but slowness needs no entry.
+    for slow in &mut impact.slow_periods {
+        slow.expected = list.find(&slow.operation, slow.period());
+    }
     for outage in &mut impact.outages {
-        outage.expected = list.find(&outage.operation, outage.period());
+        outage.expected = list.find(&outage.operation, outage.period()).or_else(|| {
+            let mut periods = impact.slow_periods.iter();
+            let around = periods.find(|slow| {
+                outage.slow_period == Some(slow.period()) && outage.operation == slow.operation
+            });
+            around?.expected.clone()
+        });
         if outage.expected.is_some() {
             continue;
         }
@@ -130,8 +140,35 @@ pub struct ClientActivity {
 }
 
 impl ClientActivity {
+    /// The length of a client's absence, together with the outages and absences that adjoin it.
+    fn time_without_progress(
+        &self,
+        client: &str,
+        absence: Period,
+        impact: &Impact,
+        end: Instant,
+    ) -> Duration {
+        let outages = impact.outages.iter().map(|outage| (&outage.client, outage.period()));
+        let absences = self.absences.iter().map(|(name, period)| (name, *period));
+        let own = outages.chain(absences).filter(|(name, _)| *name == client);
+        let mut periods = Vec::from_iter(own.map(|(_, period)| period));
+        periods.sort_by_key(|period| period.from);
+
+        let (mut from, mut to) = (Instant::ZERO, None);
+        for period in periods {
+            if to.is_none_or(|to| to + IN_FLIGHT_TIME < instant(period.from)) {
+                if absence.from < period.from {
+                    break;
+                }
+                from = instant(period.from);
+            }
+            to = to.max(Some(period.to.map_or(end, instant)));
+        }
+        to.unwrap_or(from).duration_since(from)
+    }
+
     /// The reason why an outage of more than `limit` could have gone unobserved, if there is one.
-    fn why_untested(&self, limit: Duration, end: Instant) -> Option<String> {
+    fn why_untested(&self, limit: Duration, impact: &Impact, end: Instant) -> Option<String> {
         if self.has_guests {
             return Some(
                 "the outages of guests are not observed; time their calls instead".to_owned(),
@@ -141,7 +178,7 @@ impl ClientActivity {
             return Some("the outages of `java` clients are not observed".to_owned());
         }
         for (client, period) in &self.absences {
-            if length(*period, end) > limit {
+            if self.time_without_progress(client, *period, impact, end) > limit {
                 let from = instant(period.from);
                 return Some(format!(
                     "{client} was down or paused from {from}, and no client took over"
@@ -180,7 +217,7 @@ pub fn evaluate_limit(
     if expect.lists_outages
         && expect.outages.is_empty()
         && impact.outages.is_empty()
-        && let Some(why) = activity.why_untested(Duration::ZERO, end)
+        && let Some(why) = activity.why_untested(Duration::ZERO, impact, end)
     {
         results.add(ExpectationKind::Outage, "outage = []".to_owned(), NotEvaluated, &why);
     }
@@ -214,7 +251,7 @@ pub fn evaluate_limit(
     } else if let Some((name, _)) = outages.iter().find(|(_, period)| period.to.is_none()) {
         let why = format!("{name} was still unavailable when the run ended; increase `duration`");
         results.add(kind, text, NotEvaluated, &why);
-    } else if let Some(why) = activity.why_untested(limit, end) {
+    } else if let Some(why) = activity.why_untested(limit, impact, end) {
         results.add(kind, text, NotEvaluated, &why);
     } else if plan.clients.is_empty() {
         results.add(kind, text, NotEvaluated, "the scenario has no client that could notice one");

@@ -49,7 +49,7 @@ impl RecoveryLog {
         }
     }
 
-    /// Records a step, or the end of a step's `for`.
+    /// Records a fault or a repair.
     pub fn step_executed(&mut self, now: Instant, is_fault: bool) {
         self.last_step_at = now;
         if is_fault {
@@ -223,6 +223,9 @@ fn all_outages(impact: &Impact) -> Vec<(String, Period)> {
     let mut all = Vec::new();
     for (operation, incident) in impact.unavailable_operations() {
         all.push((format!("{operation} is unavailable"), incident.period));
+    }
+    for slow in &impact.slow_periods {
+        all.push((format!("{} is slow", slow.operation), slow.period()));
     }
     for outage in &impact.partitions {
         let state =

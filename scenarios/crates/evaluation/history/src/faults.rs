@@ -56,8 +56,6 @@ pub struct Faults {
     disk_errors: Vec<DiskErrors>,
     /// The sync latencies that faults have set, for one directory's disk or for all of a node.
     sync_latencies: SortedMap<(NodeId, Option<String>), Duration>,
-    /// When faults held up the requests of clients.
-    request_faults: Vec<std::ops::Range<Instant>>,
 }
 
 /// An interval during which a disk's operations can fail or return corrupt data.
@@ -251,19 +249,6 @@ impl Faults {
         self.disk_errors.push(DiskErrors { node, directory, ended_by, to: Instant::NEVER });
     }
 
-    /// Records that requests fail or are delayed from `now` on, for `duration`.
-    pub fn requests_held_up(&mut self, now: Instant, duration: Duration) {
-        self.request_faults.push(now..now + duration);
-    }
-
-    /// Whether request faults lasted for more than `minimum` in total between `from` and `to`.
-    pub fn were_requests_held_up(&self, from: Instant, to: Instant, minimum: Duration) -> bool {
-        let overlaps =
-            self.request_faults.iter().filter(|fault| fault.start < to && from < fault.end);
-        let lengths = overlaps.map(|fault| fault.end.min(to).duration_since(fault.start.max(from)));
-        lengths.fold(Duration::ZERO, |total, length| total + length) > minimum
-    }
-
     /// Records that the node's own data has filled its disk.
     pub fn disk_filled(&mut self, now: Instant, node: NodeId) {
         self.disk_errors.push(DiskErrors { node, directory: None, ended_by: None, to: now });
@@ -338,18 +323,6 @@ impl Faults {
         to: Instant,
     ) -> impl Iterator<Item = &FaultInterval> {
         self.between(from, to).filter(move |fault| fault.node == node)
-    }
-
-    /// Whether any cluster node was down, paused or partitioned at any time between `from` and
-    /// `to`.
-    pub fn was_cluster_disrupted(&self, from: Instant, to: Instant) -> bool {
-        use FaultKind::{Cut, Down, Filtered, Held, OldAddress, Paused, PowerLoss};
-        self.between(from, to).any(|fault| {
-            matches!(
-                fault.kind,
-                Down | PowerLoss | Paused | Cut(_) | Held(_) | Filtered(..) | OldAddress
-            ) && self.cluster_nodes.contains(&fault.node)
-        })
     }
 
     /// Whether a fault between `from` and `to` could have caused a request from a running `client`

@@ -22,6 +22,7 @@ pub mod faults;
 pub mod kafka;
 pub mod metadata_wipes;
 mod node_event;
+pub mod outages;
 pub mod raft;
 mod real_event;
 mod real_run;
@@ -48,7 +49,7 @@ use metadata_wipes::{MetadataStore, MetadataWipes};
 pub use node_event::NodeEvent;
 pub use raft::RaftState;
 pub use real_event::{JvmFailure, JvmSymptom, RealEvent, ZkServerMode};
-use waits::{ClientOutage, Moment, Wait, WaitLog};
+use waits::{Moment, Wait, WaitLog};
 pub use zk_client::ObservedZkClient;
 pub use zk_server::{ObservedServerState, ObservedZkServer};
 
@@ -123,6 +124,8 @@ pub struct History {
     pub servers: SortedMap<NodeId, ObservedZkServer>,
     /// The ZooKeeper clients.
     pub clients: SortedMap<NodeId, ObservedZkClient>,
+    /// Whether a ZooKeeper ensemble has ever had a leader.
+    pub has_had_leader: bool,
     /// The ZooKeeper sessions of processes that have exited.
     pub abandoned_sessions: SortedSet<SessionId>,
     pub ensembles: Vec<CommittedState>,
@@ -377,6 +380,10 @@ impl History {
         );
         if begins_to_lead {
             self.adopt_history_after_wipe(node);
+            let is_first = !std::mem::replace(&mut self.has_had_leader, true);
+            if is_first && self.faults.between(Instant::ZERO, self.now).next().is_none() {
+                self.clients.values_mut().for_each(|client| client.ensemble_ready(self.now));
+            }
         }
 
         let server = &self.servers[&node];
@@ -526,14 +533,10 @@ impl History {
         ended.copied().chain(self.open_waits(node, service))
     }
 
-    pub fn outages(&self, node: NodeId, service: Service) -> Vec<ClientOutage> {
-        waits::outages(self.waits(node, service), &self.faults, self.now)
-    }
-
     pub fn process_started(&mut self, node: NodeId) {
         self.kafka.begin_event(self.moment());
         if let Some(client) = self.clients.get_mut(&node) {
-            client.process_started(self.now);
+            client.process_started(self.now, self.has_had_leader);
         }
         self.kafka.client_started(node);
         if let Some(server) = self.servers.get_mut(&node) {

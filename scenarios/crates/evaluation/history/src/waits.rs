@@ -1,33 +1,19 @@
-//! Tracks how long a client application waits, and provides the single definition of an outage.
+//! Tracks when a client application waits, and when it makes progress.
 //!
 //! A record waits from `send` until it is acknowledged, wherever it is in the meantime. If it
 //! fails, the wait continues until the next acknowledgement in its partition. A consumer waits for
 //! each record that a leader appends to a partition that the consumer knows about, and for each
 //! fetch that fails or is overdue. No wait accrues while the client's own process is paused or
-//! killed, but a client that exits with an error waits until it is restarted. If a group member is
-//! gone, the wait for its partitions is attributed to another member.
+//! killed, but a client that exits with an error waits until it is restarted. A group's wait for a
+//! partition that no member reads is attributed to one member, and outlasts that member's process.
 //!
-//! A client has an *outage* during every wait that fails, or that exceeds its configured delay by
-//! more than [`OUTAGE_MIN`]. Such waits merge into one outage if they are less than `STABLE_TIME`
-//! apart. Only a process's first success may take longer: see `Wait::tolerance`.
+//! [`crate::outages`] divides the waits into outages and slowness.
 
-use machine::{Duration, Instant};
+use machine::{Duration, Instant, SortedMap};
 use report::run::Symptom;
 
-use super::faults::Faults;
-
-/// Waits longer than this are outages.
+/// A shorter wait, or a shorter time without progress, is normal.
 pub const OUTAGE_MIN: Duration = Duration::from_secs(1);
-
-/// An outage that starts within this time after the previous one is merged with it.
-const STABLE_TIME: Duration = Duration::from_secs(5);
-
-/// The time allowed for the first success in a fault-free cluster, which may still be creating its
-/// internal topics.
-const STARTUP_TIME: Duration = Duration::from_secs(30);
-
-/// The time allowed for joining a new group (`group.initial.rebalance.delay.ms` is 3 s).
-const JOIN_TIME: Duration = Duration::from_secs(5);
 
 /// Successful waits shorter than this are not recorded.
 const RECORDED_MIN: Duration = Duration::from_millis(100);
@@ -47,8 +33,9 @@ pub struct Wait {
     pub from: Instant,
     /// The end of the wait, or `None` if the client is still waiting.
     pub to: Option<Moment>,
-    /// Whether the wait started before the process's first success.
-    pub is_startup: bool,
+    /// If the wait began before the first success: the delay that the configuration imposes on a
+    /// start, such as `group.initial.rebalance.delay.ms`.
+    pub startup_delay: Option<Duration>,
     /// The delay that the configuration itself imposes: `linger.ms`, or the duration of a
     /// transaction.
     pub configured: Duration,
@@ -59,30 +46,42 @@ impl Wait {
         self.to.map_or(now, |to| to.at).duration_since(self.from)
     }
 
-    /// Whether the wait failed or is too long, without any allowance for process startup.
+    /// The end of the wait, or [`Instant::NEVER`].
+    pub(super) fn end(&self) -> Instant {
+        self.to.map_or(Instant::NEVER, |to| to.at)
+    }
+
+    /// Whether the wait failed, or is too long for a client that is at work.
     pub fn is_overdue(&self, now: Instant) -> bool {
         self.symptom.is_failure() || self.length(now) > self.configured + OUTAGE_MIN
     }
 
-    pub fn is_outage(&self, faults: &Faults, now: Instant) -> bool {
-        self.symptom.is_failure()
-            || self.length(now) > self.configured + self.tolerance(faults, now)
+    /// Whether the wait failed, or is too long even for a client that is starting.
+    pub fn is_excessive(&self, now: Instant) -> bool {
+        self.symptom.is_failure() || self.length(now) > self.longest_normal()
     }
 
-    /// The longest acceptable wait. A starting process gets extra time for a cluster that is also
-    /// starting, but not for a cluster with faults.
-    fn tolerance(&self, faults: &Faults, now: Instant) -> Duration {
-        if !self.is_startup {
-            return OUTAGE_MIN;
+    pub(super) fn longest_normal(&self) -> Duration {
+        self.configured + self.startup_delay.unwrap_or_default() + OUTAGE_MIN
+    }
+}
+
+/// When a client made progress, in one partition or in any.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Progress {
+    /// The gaps of more than [`OUTAGE_MIN`] between one progress and the next, in order.
+    pub gaps: Vec<(Instant, Moment)>,
+    /// This is in the future while the application is processing records.
+    pub last_at: Instant,
+}
+
+impl Progress {
+    #[inline]
+    fn made(&mut self, now: Moment) {
+        if self.last_at + OUTAGE_MIN < now.at {
+            self.gaps.push((self.last_at, now));
         }
-        let to = self.from + self.length(now);
-        let is_disrupted = faults.was_cluster_disrupted(self.from, to)
-            || faults.were_requests_held_up(self.from, to, OUTAGE_MIN);
-        match (is_disrupted, self.to) {
-            (false, Some(_)) => STARTUP_TIME,
-            (true, _) if self.symptom != Symptom::NotInGroup => OUTAGE_MIN,
-            _ => JOIN_TIME,
-        }
+        self.last_at = self.last_at.max(now.at);
     }
 }
 
@@ -97,6 +96,10 @@ pub struct WaitLog {
     last_success_at: Option<Instant>,
     pub has_ever_exited: bool,
     ended: Vec<Wait>,
+    progress: Progress,
+    progress_by_partition: SortedMap<usize, Progress>,
+    /// See [`Wait::startup_delay`].
+    pub(super) startup_delay: Duration,
     /// A producer's `linger.ms`.
     pub(super) linger: Duration,
     /// For a `read_committed` consumer, how long the transactions that it reads stay open.
@@ -113,6 +116,37 @@ impl WaitLog {
     pub(super) fn stops(&mut self, open: Vec<Wait>, now: Moment) {
         self.close(open, now);
         self.running_since = None;
+        for progress in self.progress_by_partition.values_mut() {
+            progress.last_at = progress.last_at.min(now.at);
+        }
+    }
+
+    /// Records that work was completed, or that a consumer found that it has none.
+    #[inline]
+    pub(super) fn progressed(&mut self, partition: Option<usize>, now: Moment) {
+        self.progress.made(now);
+        if let Some(partition) = partition {
+            self.progress_by_partition.entry(partition).or_default().made(now);
+        }
+    }
+
+    /// Records that the application processes records, and needs no more from this partition.
+    pub(super) fn keeps_busy(&mut self, partition: usize, busy_for: Duration, now: Moment) {
+        let progress = self.progress_by_partition.entry(partition).or_default();
+        progress.made(now);
+        progress.last_at = now.at + busy_for;
+    }
+
+    /// The progress in a partition or, for `None`, in any. Returns `None` if there has been none.
+    pub(super) fn progress(&self, partition: Option<usize>) -> Option<&Progress> {
+        match partition {
+            Some(partition) => self.progress_by_partition.get(&partition),
+            None => Some(&self.progress),
+        }
+    }
+
+    pub(super) fn last_progress_at(&self, partition: usize) -> Instant {
+        self.progress(Some(partition)).map_or(Instant::ZERO, |progress| progress.last_at)
     }
 
     pub(super) fn close(&mut self, open: impl IntoIterator<Item = Wait>, now: Moment) {
@@ -163,13 +197,13 @@ impl WaitLog {
         since: Instant,
     ) -> Option<Wait> {
         let from = since.max(self.running_since?);
-        let is_startup = self.worked_at.is_none_or(|at| from < at);
+        let startup_delay = self.worked_at.is_none_or(|at| from < at).then_some(self.startup_delay);
         let configured = match symptom {
             Symptom::Stalls if partition.is_some() => self.linger,
             Symptom::NothingCommitted | Symptom::ReadsLate => self.transaction_time,
             _ => Duration::ZERO,
         };
-        Some(Wait { partition, symptom, from, to: None, is_startup, configured })
+        Some(Wait { partition, symptom, from, to: None, startup_delay, configured })
     }
 
     /// Records that the client was permanently rejected. From now on, time spent waiting counts as
@@ -196,82 +230,4 @@ impl WaitLog {
     pub fn ended(&self) -> &[Wait] {
         &self.ended
     }
-}
-
-/// An interval during which a client could not do its work.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClientOutage {
-    pub from: Instant,
-    /// The end of the outage, or `None` if it is ongoing.
-    pub to: Option<Moment>,
-    /// The waits that make up the outage, ordered by start time.
-    pub waits: Vec<Wait>,
-}
-
-impl ClientOutage {
-    /// The longest part of the outage in which the client was waiting without a break.
-    pub fn longest_stretch(&self, now: Instant) -> Duration {
-        let (mut from, mut to) = (self.from, self.from);
-        let mut longest = Duration::ZERO;
-        for wait in &self.waits {
-            // A failed request is followed by a pause before the next attempt.
-            if wait.from > to + RECORDED_MIN && !wait.symptom.is_failure() {
-                from = wait.from;
-            }
-            to = to.max(wait.from + wait.length(now));
-            longest = longest.max(to.duration_since(from));
-        }
-        longest
-    }
-
-    /// The symptom that the application noticed: the most severe symptom that lasted at least half
-    /// as long as the longest-lasting one. An exit is always reported.
-    pub fn symptom(&self, now: Instant) -> Symptom {
-        let mut symptoms: Vec<_> = self.waits.iter().map(|wait| wait.symptom).collect();
-        symptoms.sort();
-        symptoms.dedup();
-        let longest =
-            symptoms.iter().map(|symptom| self.time_with(*symptom, now)).max().unwrap_or_default();
-        symptoms
-            .into_iter()
-            .find(|symptom| {
-                *symptom == Symptom::Exited
-                    || self.time_with(*symptom, now).saturating_mul(2) >= longest
-            })
-            .expect("an outage has at least one wait")
-    }
-
-    /// How long the client had this symptom. Overlapping waits count once.
-    fn time_with(&self, symptom: Symptom, now: Instant) -> Duration {
-        let mut sum = Duration::ZERO;
-        let mut counted_to = self.from;
-        for wait in self.waits.iter().filter(|wait| wait.symptom == symptom) {
-            let end = (wait.from + wait.length(now)).max(counted_to);
-            sum = sum + end.duration_since(wait.from.max(counted_to));
-            counted_to = end;
-        }
-        sum
-    }
-}
-
-/// Merges one client's waits into outages, in order.
-pub fn outages(
-    waits: impl IntoIterator<Item = Wait>,
-    faults: &Faults,
-    now: Instant,
-) -> Vec<ClientOutage> {
-    let mut waits: Vec<_> = waits.into_iter().filter(|wait| wait.is_outage(faults, now)).collect();
-    waits.sort_by_key(|wait| wait.from);
-    let mut all: Vec<ClientOutage> = Vec::new();
-    for wait in waits {
-        match all.last_mut() {
-            Some(last) if last.to.is_none_or(|to| wait.from < to.at + STABLE_TIME) => {
-                // The outage is ongoing if any of its waits is.
-                last.to = last.to.zip(wait.to).map(|(first, other)| first.max(other));
-                last.waits.push(wait);
-            }
-            _ => all.push(ClientOutage { from: wait.from, to: wait.to, waits: vec![wait] }),
-        }
-    }
-    all
 }

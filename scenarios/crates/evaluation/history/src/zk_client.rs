@@ -10,6 +10,10 @@ use zookeeper::id::SessionId;
 
 use super::waits::{Moment, Wait, WaitLog};
 
+/// A client that has found no server sleeps for up to this long before its next attempt
+/// (`ClientCnxn.SendThread.startConnect` and `StaticHostProvider.next`).
+const RECONNECT_TIME: Duration = Duration::from_secs(2);
+
 #[derive(Clone, Debug)]
 pub struct ObservedZkClient {
     pub name: String,
@@ -116,9 +120,17 @@ impl ObservedZkClient {
         self.session_waits.open(None, Symptom::Disconnected, since).into_iter().collect()
     }
 
-    pub(super) fn process_started(&mut self, now: Instant) {
+    pub(super) fn process_started(&mut self, now: Instant, has_had_leader: bool) {
         self.starting_since = Some(now);
+        self.waits.startup_delay = if has_had_leader { Duration::ZERO } else { RECONNECT_TIME };
         self.resumed(now);
+    }
+
+    /// Records that an ensemble without faults has its first leader. Until now, it was not ready.
+    pub(super) fn ensemble_ready(&mut self, now: Instant) {
+        if let Some(since) = self.starting_since {
+            self.waits.startup_delay = now.duration_since(since) + RECONNECT_TIME;
+        }
     }
 
     pub(super) fn paused(&mut self, now: Moment) {
@@ -161,6 +173,7 @@ impl ObservedZkClient {
                 self.server_node = self.server_addresses.get(server).copied();
 
                 self.session_waits.succeeded(now);
+                self.session_waits.progressed(None, moment);
                 if let Some(since) = self.disconnected_since.take() {
                     self.session_waits.end(None, Symptom::Disconnected, since, moment);
                 }
@@ -210,6 +223,7 @@ impl ObservedZkClient {
                             self.waits.end(None, Symptom::Stalls, since, moment);
                         }
                         self.waits.succeeded(now);
+                        self.waits.progressed(None, moment);
                         if let Some(since) = self.failing_since.take() {
                             self.waits.end(None, Symptom::Fails, since, moment);
                         }

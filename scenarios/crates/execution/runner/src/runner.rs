@@ -18,7 +18,6 @@ use cluster::Cluster;
 use expectations::conditions::ConditionTracker;
 use history::{NodeEvent, RealEvent};
 use invariants::InvariantFailure;
-use kafka_proxy::RequestFault;
 use locales::{Message, message};
 use machine::{Duration, Event, Instant, Level};
 use report::metrics::Metrics;
@@ -66,7 +65,10 @@ pub(crate) fn scrape_beyond_end(
     while runner.step_regardless(until) == StepOutcome::Progressed {}
     runner.deployment.history.now = runner.now();
     let (metrics, _) = runner.recorder.finish_monitoring(&runner.deployment);
-    let (outages, _) = outages::observed(&runner.plan, &runner.deployment);
+    let observed = outages::observed(&runner.plan, &runner.deployment);
+    let mut impact = report::impact::Impact::default();
+    (impact.outages, impact.slow_periods) = (observed.outages, observed.slow_periods);
+    let outages = impact.episodes().into_iter().cloned().collect();
     (metrics.expect("the run was scraped"), outages)
 }
 
@@ -653,11 +655,6 @@ impl<'w> Runner<'w> {
         };
 
         let nodes = self.deployment.nodes_named(&firing.targets);
-        if !is_left_out && let ActionKind::Request { fault, lasts } = step.action.kind {
-            let delay =
-                if let RequestFault::DelayResponse(by) = fault { by } else { Duration::ZERO };
-            self.deployment.history.faults.requests_held_up(now, lasts + delay);
-        }
         let target = firing.targets.first().cloned().unwrap_or_default();
         self.steps.record_firing(index, firing, &plan, &mut self.schedule);
 
@@ -702,7 +699,9 @@ impl<'w> Runner<'w> {
             }
         }
         let is_fault = undo.is_none() && step.action.kind.is_disturbance();
-        self.evaluator.expectations.action_executed(now, is_fault);
+        if is_fault || undo.is_some() || step.action.kind.is_repair() {
+            self.evaluator.expectations.action_executed(now, is_fault);
+        }
         self.inject(&faults);
         let nodes: Vec<_> = firing.targets.iter().chain(&firing.peers).cloned().collect();
         self.recorder.on_step(now, &id, &text, &undo.unwrap_or(&step.action).kind, &nodes);

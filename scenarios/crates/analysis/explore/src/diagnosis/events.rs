@@ -73,8 +73,8 @@ fn picks(subject: Subject, run: &Run) -> &'static [Pick] {
     ];
 
     match subject {
-        Subject::Incident(Kind::Outage, index) => {
-            let outage = &run.impact.outages[index];
+        Subject::Incident(kind @ (Kind::Outage | Kind::Slowness), index) => {
+            let outage = run.impact.client_period(kind, index);
             match (outage.work, outage.symptom) {
                 (Work::ZooKeeper, _) => &[
                     First(Error),
@@ -238,8 +238,10 @@ fn concerns(entry: &TimelineEntry, subject: Subject, run: &Run) -> bool {
         return !entry.is_event() || concerns_nodes(entry, subject, run);
     };
     match subject {
-        Subject::Incident(Kind::Outage, index) if !impact.outages[index].partitions.is_empty() => {
-            impact.outages[index].partitions[0] == *partition
+        Subject::Incident(kind @ (Kind::Outage | Kind::Slowness), index)
+            if let Some(first) = impact.client_period(kind, index).partitions.first() =>
+        {
+            first == partition
         }
         Subject::Incident(Kind::Stall, index) => {
             entry.may_concern(impact.stalls[index].partition.as_deref())

@@ -234,7 +234,7 @@ fn is_only_hidden(subject: Subject, run: &Run, before: &Run, after: &Run) -> boo
 
     match subject {
         // A client that never starts has no outage.
-        Subject::Incident(Kind::Outage, _) => after.has_idle_clients(),
+        Subject::Incident(Kind::Outage | Kind::Slowness, _) => after.has_idle_clients(),
         // A node that no longer exits may wait for ever. If it has another error, that is a harm.
         Subject::Incident(Kind::NodeFailure, _) => {
             let is_waiting = after.impact.stalls.iter().any(|stall| stall.period.to.is_none());
@@ -292,8 +292,14 @@ fn harm(subject: Subject, run: &Run, before: &Run, after: &Run) -> Option<Harm> 
     if let Some(violation) = new_violation(before, after) {
         return Some(Harm::Violation(violation.invariant.to_string()));
     }
+    if acknowledged(after) == 0 && acknowledged(before) > 0 {
+        return Some(Harm::LessWork);
+    }
     if has_lasting_outage(after) && !has_lasting_outage(before) {
         return Some(Harm::LastingOutage);
+    }
+    if does_less_work(before, after) {
+        return Some(Harm::LessWork);
     }
 
     let (before, after) = (outage_time(before), outage_time(after));
@@ -306,6 +312,18 @@ fn harm(subject: Subject, run: &Run, before: &Run, after: &Run) -> Option<Harm> 
         _ => after > before + before / 2 + NOTABLE,
     };
     if has_other_outages { Some(Harm::OtherOutages) } else { None }
+}
+
+fn acknowledged(run: &Run) -> u64 {
+    run.clients.iter().map(|client| client.acknowledged).sum()
+}
+
+/// Whether the clients write or read a tenth less. A record that is lost does not count.
+fn does_less_work(before: &Run, after: &Run) -> bool {
+    let read = |run: &Run| run.readers.iter().map(|reader| reader.read).sum();
+    let counts = [(acknowledged(before), acknowledged(after)), (read(before), read(after))];
+    let lost = before.impact.lost_records();
+    counts.into_iter().any(|(done, left)| 10 * left < 9 * done.saturating_sub(lost))
 }
 
 /// The first exit in `after` whose error no node had in `before`.
@@ -332,10 +350,14 @@ fn harms_healthy_cluster(candidate: &Candidate, reruns: &mut Reruns<'_>) -> Opti
     )
 }
 
-/// The total length of all client, quorum and commit outages.
+/// The total length of all slow periods, and of the client, quorum and commit outages outside them.
 fn outage_time(run: &Run) -> Duration {
-    let outages = run.impact.incidents().filter(|incident| incident.unavailable.is_some());
-    outages.map(|outage| outage.period.length(run.end())).sum()
+    let counted = run.impact.incidents().filter(|incident| match incident.kind {
+        Kind::Slowness => true,
+        Kind::Outage => run.impact.outages[incident.index].slow_period.is_none(),
+        _ => incident.unavailable.is_some(),
+    });
+    counted.map(|incident| incident.period.length(run.end())).sum()
 }
 
 /// Expectations do not count, because they describe the cluster without the change.

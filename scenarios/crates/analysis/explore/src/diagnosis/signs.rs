@@ -62,8 +62,8 @@ pub(super) fn of(subject: Subject, run: &Run) -> Signs {
         Subject::SkippedRecords => only(Sign::Skipped),
         Subject::DuplicatedRecords => only(Sign::Duplicated),
         Subject::RedeliveredRecords => only(Sign::Redelivered),
-        Subject::Incident(Kind::Outage, index) => {
-            with_impact(of_outage(&run.impact.outages[index]), subject, run)
+        Subject::Incident(kind @ (Kind::Outage | Kind::Slowness), index) => {
+            with_impact(of_outage(run.impact.client_period(kind, index)), subject, run)
         }
         Subject::Incident(Kind::CommitOutage, _) => {
             with_impact(only(Sign::NoCommits), subject, run)

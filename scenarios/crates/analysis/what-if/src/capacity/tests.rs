@@ -140,8 +140,8 @@ fn a_network_is_overloaded_after_a_failure_when_predicted() {
         assert_eq!(after.map(|after| after.is_exceeded), Some(is_overloaded));
         let steps = "[timeline]\nsteps = [{ at = '10s', do = 'stop', nodes = 'kafka-1' }]";
         let run = simulate(120, &format!("{table}{}{readers}{steps}", producer(batches)));
-        let is_behind = run.impact.outages.iter().any(|outage| outage.to.is_none());
-        assert_eq!(is_behind, is_overloaded, "{:?}", run.impact.outages);
+        let is_behind = run.impact.episodes().iter().any(|episode| episode.to.is_none());
+        assert_eq!(is_behind, is_overloaded, "{:?}", run.impact.episodes());
     }
 }
 

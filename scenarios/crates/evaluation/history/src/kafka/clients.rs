@@ -67,6 +67,8 @@ pub struct ObservedClientConfig {
     /// open.
     transactions: Option<(Arc<str>, Duration)>,
     pub protocol: GroupProtocol,
+    /// A group member's `heartbeat.interval.ms`.
+    pub(super) heartbeat_interval: Duration,
     /// The consumer application's processing time per record.
     pub processing_time: Duration,
     /// A consumer's `metadata.max.age.ms`.
@@ -111,9 +113,9 @@ pub struct ObservedMembership {
     pub assigned_partitions: u64,
     /// The generation of the client's latest assignment.
     generation: i32,
-    /// The group's partitions that no running member is consuming, each with the arrival time of
-    /// its first new record.
-    orphans: SortedMap<PartitionKey, Instant>,
+    /// The group's waits for the partitions that have new records, and that no running member is
+    /// consuming.
+    pub(super) orphans: SortedMap<PartitionKey, Wait>,
 }
 
 /// The commands of an admin tool.
@@ -158,7 +160,8 @@ struct ProducerPartition {
     highest_acked_number: Option<u64>,
     /// The most recently acknowledged batch.
     last_acked: Option<BatchAck>,
-    /// The send time of the oldest batch that has failed since the last acknowledgement.
+    /// The send time of the oldest batch that has failed since the last acknowledgement, or the
+    /// time of that acknowledgement if it is later.
     failing_since: Option<Instant>,
     /// The record count of each acknowledged batch that was not lost, keyed by base offset and CRC
     /// because two leaders may use the same offset.
@@ -259,6 +262,7 @@ impl ObservedKafkaClient {
                 .zip(transactions)
                 .map(|(producer, each)| (producer.topic.clone(), each.duration + producer.linger)),
             protocol: group.map(|group| group.protocol.clone()).unwrap_or_default(),
+            heartbeat_interval: group.map(|group| group.heartbeat_interval).unwrap_or_default(),
             processing_time: consumer.map(|consumer| consumer.processing_time).unwrap_or_default(),
             metadata_age_max: consumer
                 .map(|consumer| consumer.metadata_age_max)
@@ -343,7 +347,6 @@ impl ObservedKafkaClient {
 
     pub(super) fn paused(&mut self, now: Moment) {
         self.waits.stops(self.waits_of_process(now.at), now);
-        self.membership.orphans.clear();
     }
 
     pub(super) fn resumed(&mut self, now: Instant) {
@@ -411,9 +414,6 @@ impl ObservedKafkaClient {
             add(Some(key), Symptom::Stalls, oldest.map(|batch| batch.offered_at));
             add(Some(key), Symptom::Fails, partition.failing_since);
         }
-        for (key, since) in &self.membership.orphans {
-            add(Some(key), Symptom::NoMemberReads, Some(*since));
-        }
 
         for (key, partition) in &self.consumer.partitions {
             if partition.is_taken_over {
@@ -424,7 +424,21 @@ impl ObservedKafkaClient {
                 add(Some(key), symptom, Some(since));
             }
         }
+        if self.waits.is_running() {
+            waits.extend(self.membership.orphans.values());
+        }
         waits
+    }
+
+    /// The partitions in which this member has records to read, each with the time since when it
+    /// has had them without progress.
+    pub(super) fn backlogs(&self, now: Instant) -> Vec<(PartitionKey, Instant)> {
+        let owned = self.consumer.partitions.iter().filter(|(key, _)| self.reads(**key));
+        let backlogs = owned.filter_map(|(key, partition)| {
+            let (_, since) = partition.oldest_unread()?;
+            Some((*key, since.max(self.waits.last_progress_at(key.index())).min(now)))
+        });
+        backlogs.collect()
     }
 
     /// The longest time that a record has waited, including records still waiting at `now`, or that
@@ -437,7 +451,8 @@ impl ObservedKafkaClient {
         for wait in self.waits.ended().iter().copied().chain(self.open_waits(now)) {
             // The wait for the partitions of an absent member is that of the group.
             let is_group_wait = wait.symptom == Symptom::NoMemberReads;
-            if !is_group_wait && !wait.is_startup && !wait.symptom.is_failure() {
+            let is_normal_start = wait.startup_delay.is_some() && !wait.is_excessive(now);
+            if !is_group_wait && !is_normal_start && !wait.symptom.is_failure() {
                 longest = longest.max(wait.length(now));
             }
         }
@@ -578,6 +593,7 @@ impl ObservedKafkaClient {
         let batch = self.batch_done(partition, number, now)?;
         self.stop_failing(partition, now);
         self.waits.succeeded(now.at);
+        self.waits.progressed(Some(partition.index()), now);
 
         let records = u64::from(batch.records);
         self.counts.acknowledged += records;
@@ -628,8 +644,9 @@ impl ObservedKafkaClient {
             self.counts.expired += records;
         }
 
+        let failed_from = batch.offered_at.max(self.waits.last_progress_at(partition.index()));
         let since = &mut self.producer.partitions.entry(partition).or_default().failing_since;
-        *since = Some(since.unwrap_or(Instant::NEVER).min(batch.offered_at));
+        *since = Some(since.unwrap_or(Instant::NEVER).min(failed_from));
     }
 
     pub(super) fn unanswered_batches(
@@ -784,15 +801,12 @@ impl ObservedKafkaClient {
             && self.consumer.partitions.get(&key).is_some_and(|partition| !partition.is_taken_over)
     }
 
-    /// Records that a record arrived in a partition that no member of the group is consuming.
-    pub(super) fn orphan_grew(&mut self, key: PartitionKey, now: Instant) {
-        self.membership.orphans.entry(key).or_insert(now);
-    }
-
     /// Records that some member is now consuming this partition.
     pub(super) fn orphan_adopted(&mut self, key: PartitionKey, now: Moment) {
-        if let Some(since) = self.membership.orphans.remove(&key) {
-            self.waits.end(Some(key.index()), Symptom::NoMemberReads, since, now);
+        if let Some(wait) = self.membership.orphans.remove(&key)
+            && self.waits.is_running()
+        {
+            self.waits.close([wait], now);
         }
     }
 
@@ -834,6 +848,7 @@ impl ObservedKafkaClient {
         now: Moment,
     ) -> Option<Offset> {
         self.fetch_succeeded(partition, now);
+        self.waits.progressed(Some(partition.index()), now);
         let before = self.move_to(partition, next, now);
         let again = before.map_or(0, |before| (next.min(before).0 - base.0).max(0));
         let all = (next.0 - base.0).max(0);
@@ -866,7 +881,11 @@ impl ObservedKafkaClient {
 
     pub(super) fn fetched_nothing(&mut self, key: PartitionKey, now: Moment) {
         self.fetch_succeeded(key, now);
-        self.consuming_mut(key, now.at).empty_at = now.at;
+        let partition = self.consuming_mut(key, now.at);
+        partition.empty_at = now.at;
+        if partition.unread.is_empty() {
+            self.waits.progressed(Some(key.index()), now);
+        }
     }
 
     /// Postpones the next expected fetch, because a consumer does not fetch while its application
@@ -874,6 +893,7 @@ impl ObservedKafkaClient {
     pub(super) fn fetch_deferred(&mut self, key: PartitionKey, busy_for: Duration, now: Moment) {
         self.fetch_succeeded(key, now);
         self.consuming_mut(key, now.at).fetch_due_at += busy_for;
+        self.waits.keeps_busy(key.index(), busy_for, now);
     }
 
     fn fetch_succeeded(&mut self, key: PartitionKey, now: Moment) {

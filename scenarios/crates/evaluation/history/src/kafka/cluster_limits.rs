@@ -52,6 +52,10 @@ pub struct ClusterLimits {
     pub forgets_deleted_producers: bool,
     /// The shortest `offsets.retention.minutes`.
     pub offsets_retention: Duration,
+    /// `group.initial.rebalance.delay.ms`
+    pub(super) initial_rebalance_delay: Duration,
+    /// `group.consumer.heartbeat.interval.ms`
+    pub(super) group_heartbeat_interval: Duration,
     /// The dynamic broker configs that admin tools have requested.
     dynamic_configs: Vec<(String, String)>,
     has_broker_config: bool,
@@ -83,6 +87,8 @@ impl Default for ClusterLimits {
             replicates_commits: true,
             producer_expiration: WEEK,
             offsets_retention: WEEK,
+            initial_rebalance_delay: Duration::from_secs(3),
+            group_heartbeat_interval: Duration::from_secs(5),
             dynamic_configs: Vec::new(),
             has_broker_config: false,
             has_controller_config: false,
@@ -194,6 +200,8 @@ impl ClusterLimits {
             replicates_commits: self.replicates_commits && config.group.offsets_commit_acks == -1,
             producer_expiration: self.producer_expiration.min(config.producer_expiration),
             offsets_retention: self.offsets_retention.min(config.group.offsets_retention),
+            initial_rebalance_delay: config.group.initial_rebalance_delay,
+            group_heartbeat_interval: config.group.consumer_heartbeat_interval,
             has_broker_config: true,
             ..self.clone()
         };
@@ -201,6 +209,10 @@ impl ClusterLimits {
         // The first config is merged with itself, so that it replaces the defaults.
         let old = if self.has_broker_config { self.clone() } else { new.clone() };
         *self = Self {
+            initial_rebalance_delay: old.initial_rebalance_delay.max(new.initial_rebalance_delay),
+            group_heartbeat_interval: old
+                .group_heartbeat_interval
+                .max(new.group_heartbeat_interval),
             replica_fetch_wait_max: old.replica_fetch_wait_max.max(new.replica_fetch_wait_max),
             replica_fetch_backoff: old.replica_fetch_backoff.max(new.replica_fetch_backoff),
             replica_lag_max: (

@@ -19,6 +19,7 @@ mod cluster_limits;
 mod confirmed_commits;
 mod consumers;
 mod dependencies;
+mod group_waits;
 mod groups;
 mod log_dirs;
 mod metadata;
@@ -30,6 +31,9 @@ mod queries;
 mod readers;
 mod real_logs;
 mod replicas;
+pub mod retention;
+mod retention_log;
+mod startup_delay;
 mod state_change;
 mod transactions;
 mod znodes;
@@ -70,9 +74,6 @@ pub use transactions::{BatchOutcome, ObservedTransactionalId, ObservedTransactio
 /// The path fragments that are common to the files of every partition.
 const LOG_FILE_NAMES: &str =
     "/kafka/ .log .index .timeindex .txnindex .snapshot leader-epoch-checkpoint partition.metadata";
-
-/// Three times the default `group.consumer.heartbeat.interval.ms`.
-const GROUP_FORMATION_TIME: machine::Duration = machine::Duration::from_secs(15);
 
 /// An index into [`KafkaState::brokers`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -269,9 +270,13 @@ impl KafkaState {
 
     pub(super) fn set_paused(&mut self, node: NodeId, is_paused: bool) {
         let NodeRole::Client(key) = self.role_of(node) else { return };
-        let now = self.moment();
-        let client = &mut self.clients[usize::from(key.0)];
-        if is_paused { client.paused(now) } else { client.resumed(now.at) }
+        let index = usize::from(key.0);
+        if is_paused {
+            self.stop_client(index, ObservedKafkaClient::paused);
+        } else {
+            self.clients[index].resumed(self.now);
+            self.hand_over_orphans(index);
+        }
     }
 
     fn set_role(&mut self, node: NodeId, role: NodeRole) {
@@ -303,8 +308,7 @@ impl KafkaState {
                 }
             }
             NodeRole::Client(key) => {
-                let now = self.moment();
-                self.clients[usize::from(key.0)].process_exited(now);
+                self.stop_client(usize::from(key.0), ObservedKafkaClient::process_exited);
                 self.transactions.process_exited(key);
             }
             NodeRole::Other => {}
@@ -647,6 +651,7 @@ impl KafkaState {
             self.record_losses(key, leader, lost);
             let lost = self.partitions[key.index()].advance_committed(leader, high_watermark);
             self.record_losses(key, leader, lost);
+            self.note_expired_records(key);
         }
     }
 
@@ -759,7 +764,9 @@ impl KafkaState {
         }
 
         let now = self.moment();
+        self.clients[index].waits.startup_delay = self.startup_delay(&self.clients[index]);
         self.clients[index].process_started(&assigned, now);
+        self.hand_over_orphans(index);
     }
 
     /// Records that a client is about to exit with an error. The exit does not count as an outage
@@ -781,31 +788,6 @@ impl KafkaState {
                 id.is_some() && other.transactional_id == *id || other.shares_instance_id(client)
             },
         )
-    }
-
-    /// Called when records arrive. If a group has lost the member that owned this partition, the
-    /// wait for these records is attributed to the group's first active member.
-    fn note_orphan(&mut self, key: PartitionKey) {
-        for (index, reader) in self.readers.iter().enumerate() {
-            let is_member = |client: &ObservedKafkaClient| client.reader == Some(index);
-            // With KIP-848, the first member gets all partitions and hands most of them over during
-            // the next heartbeats. Like the first rebalance, this counts as part of group startup.
-            let is_forming = reader.first_position_at().is_some_and(|began_at| {
-                self.now < began_at + GROUP_FORMATION_TIME
-                    && self.clients.iter().filter(|client| is_member(client)).all(|member| {
-                        member.config.has_consumer_protocol && member.has_run_since(began_at)
-                    })
-            });
-            if reader.is_group
-                && reader.has_begun(key)
-                && !is_forming
-                && !self.clients.iter().any(|client| is_member(client) && client.reads(key))
-                && let Some(member) =
-                    self.clients.iter_mut().find(|client| is_member(client) && client.is_active())
-            {
-                member.orphan_grew(key, self.now);
-            }
-        }
     }
 
     /// The members of a client's group, including the client itself. Empty if it has no group.

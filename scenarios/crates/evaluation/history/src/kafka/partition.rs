@@ -74,6 +74,7 @@ pub struct ObservedPartition {
     lost_batches: BTreeMap<(Offset, u32), BatchInfo>,
     /// All records below this offset were deleted by retention.
     pub deleted_before: Offset,
+    pub(super) retention: super::retention_log::RetentionLog,
     /// The offset in the last DeleteRecords request that a leader accepted.
     pub requested_log_start: Option<Offset>,
     /// The most bytes per record in any batch of a simulated producer, including the batch header.
@@ -220,6 +221,7 @@ impl ObservedPartition {
             acked_uncommitted: BTreeMap::new(),
             lost_batches: BTreeMap::new(),
             deleted_before: Offset::ZERO,
+            retention: super::retention_log::RetentionLog::default(),
             requested_log_start: None,
             record_bytes_max: None,
             cleaned_before: Offset::ZERO,

@@ -511,7 +511,12 @@ impl KafkaState {
     }
 
     /// The number of committed records in `offsets` that a reader should receive.
-    fn committed_records(&self, reader: &Reader, key: PartitionKey, offsets: Range<Offset>) -> u64 {
+    pub(super) fn committed_records(
+        &self,
+        reader: &Reader,
+        key: PartitionKey,
+        offsets: Range<Offset>,
+    ) -> u64 {
         let partition = self.partition(key);
         let batches = partition.committed.from_index(partition.committed.index_of(offsets.start));
         let mut records = 0;

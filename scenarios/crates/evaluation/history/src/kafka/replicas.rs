@@ -40,6 +40,9 @@ impl KafkaState {
                     }
                     self.note_orphan(at.partition);
                 }
+                if as_leader {
+                    self.note_append_time(at.partition, &batch);
+                }
                 self.changes.push(StateChange::Appended { at, batch, as_leader });
             }
             BrokerEvent::HighWatermarkUpdated { partition, offset, as_leader } => {
@@ -80,7 +83,9 @@ impl KafkaState {
                 let to = *offset;
                 let partition = &mut self.partitions[at.partition.index()];
                 let high_watermark = partition.log_start_moved(by, to);
-                self.changes.push(StateChange::LogStartMoved { at, high_watermark, to });
+                let newest = partition.retention.replica_starts_at(to);
+                self.changes.push(StateChange::LogStartMoved { at, high_watermark, to, newest });
+                self.note_expired_records(at.partition);
             }
             BrokerEvent::LogCleaned { partition, end, rewritten, .. } => {
                 let at = self.replica_key(by, partition);

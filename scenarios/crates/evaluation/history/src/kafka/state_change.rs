@@ -88,6 +88,8 @@ pub enum StateChange {
         at: ReplicaKey,
         high_watermark: Offset,
         to: Offset,
+        // The creation time of the newest record that this replica is the first to delete.
+        newest: Option<machine::Instant>,
     },
     // A leader asks ZooKeeper to add the `joining` broker to the ISR.
     IsrExpansionRequested {

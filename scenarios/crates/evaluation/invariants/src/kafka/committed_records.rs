@@ -1,15 +1,15 @@
 //! Committed records are never lost or truncated: every replica that can be elected has them.
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use history::MetadataOwner;
+use history::kafka::retention::{APPEND_GROUPING, is_before_retention};
 use history::kafka::{
     BrokerKey, KafkaState, ObservedPartition, ObservedReplica, PartitionKey, ReplicaKey,
     ReplicaRole, StateChange,
 };
 use kafka_wire::id::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use locales::{Phrase, message, phrase};
-use machine::{Duration, Instant, SortedMap};
+use machine::{Instant, SortedMap};
 use scenario::expect::LossCause;
 
 use crate::anomaly::Anomaly;
@@ -699,7 +699,7 @@ pub struct CommittedRetention;
 
 impl Invariant for CommittedRetention {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
-        let StateChange::LogStartMoved { at, high_watermark, to } = *change else { return };
+        let StateChange::LogStartMoved { at, high_watermark, to, .. } = *change else { return };
         let partition = cx.state.kafka.partition(at.partition);
         let Some(replica) = partition.replica(at.broker) else { return };
         let leads = replica.role == ReplicaRole::Leading;
@@ -728,128 +728,61 @@ declare_invariant! {
     RetentionTime {
         id: RetentionTime,
         rule: "Retention never deletes records early.",
-        subscription: Kafka(Appended { as_leader: true, .. } | LogStartMoved { .. }),
+        subscription: Kafka(LogStartMoved { .. }),
         exemptions: [ClockMoved],
     }
 }
 
 #[derive(Default)]
-pub struct RetentionTime {
-    /// The appends that retention has not deleted yet, indexed by partition.
-    appended: Vec<VecDeque<AppendGroup>>,
-}
-
-/// Records that were appended within [`APPEND_GROUPING`]. The times are those of the first record.
-struct AppendGroup {
-    end: Offset,
-    appended_at: Instant,
-    /// Retention is measured from this time. It is zero unless a simulated producer sent the
-    /// record.
-    created_at: Instant,
-}
-
-/// Appends within this interval are treated as one.
-const APPEND_GROUPING: Duration = Duration::from_secs(1);
-/// The clock skew between producers and brokers that is tolerated without an exemption.
-const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
+pub struct RetentionTime;
 
 impl Invariant for RetentionTime {
     fn on_change(&mut self, change: &StateChange, cx: &mut InvariantContext<'_>) {
+        let StateChange::LogStartMoved { at, to, newest: Some(newest), .. } = *change else {
+            return;
+        };
         let kafka = &cx.state.kafka;
         let now = cx.state.now;
-        match *change {
-            StateChange::Appended { at, ref batch, as_leader: true } => {
-                let index = at.partition.index();
-                if self.appended.len() <= index {
-                    self.appended.resize_with(index + 1, VecDeque::new);
-                }
-                let appended = &mut self.appended[index];
-                let end = batch.next_offset();
+        let age = now.duration_since(newest);
 
-                // Records that an earlier leader appended at or after this offset have been
-                // truncated.
-                while appended.pop_back_if(|group| group.end > batch.base_offset).is_some() {}
-                match appended.back_mut() {
-                    Some(group) if now.duration_since(group.appended_at) < APPEND_GROUPING => {
-                        group.end = end;
-                    }
-                    _ => {
-                        let created_at = kafka
-                            .partition(at.partition)
-                            .clients
-                            .iter()
-                            .flat_map(|key| kafka.client(*key).pending_batches_of(at.partition))
-                            .find(|(_, pending)| pending.crc == batch.crc)
-                            .map_or(Instant::ZERO, |(_, pending)| pending.offered_at);
-                        appended.push_back(AppendGroup { end, appended_at: now, created_at });
-                    }
-                }
-            }
-            StateChange::LogStartMoved { at, to, .. } => {
-                let Some(appended) = self.appended.get_mut(at.partition.index()) else { return };
-                let mut newest = None;
-                while let Some(group) = appended.pop_front_if(|group| group.end <= to) {
-                    newest = newest.max(Some(group.created_at));
-                }
-                let Some(age) = newest.map(|since| now.duration_since(since)) else { return };
+        let partition = kafka.partition(at.partition);
+        let leads = kafka.replica(at).is_some_and(|replica| replica.role == ReplicaRole::Leading);
+        let moved = partition.replicas.iter().filter(|replica| replica.log_start >= to);
+        let follows_another_replica = !leads && moved.count() > 1;
+        if partition.requested_log_start == Some(to) || follows_another_replica {
+            return;
+        }
 
-                let partition = kafka.partition(at.partition);
-                let leads =
-                    kafka.replica(at).is_some_and(|replica| replica.role == ReplicaRole::Leading);
-                let moved = partition.replicas.iter().filter(|replica| replica.log_start >= to);
-                let follows_another_replica = !leads && moved.count() > 1;
-                if partition.requested_log_start == Some(to) || follows_another_replica {
-                    return;
-                }
+        let retention = kafka.retention(&partition.name.topic);
+        let may_be_older =
+            (cx.state.has_guests || cx.state.has_program_records) && newest == Instant::ZERO;
+        let reasons = [
+            (may_be_older && retention.is_some(), ExemptionReason::UnknownTimestamp),
+            (kafka.may_exceed_retention_bytes(at, to), ExemptionReason::RetentionBytes),
+            (!leads && !partition.isr.contains(&at.broker), ExemptionReason::OutOfSyncFollower),
+        ];
+        cx.mark_evaluated_if(reasons.iter().all(|(applies, _)| !applies));
 
-                let retention = kafka.retention(&partition.name.topic);
-                let may_be_older = (cx.state.has_guests || cx.state.has_program_records)
-                    && newest == Some(Instant::ZERO);
-                let reasons = [
-                    (may_be_older && retention.is_some(), ExemptionReason::UnknownTimestamp),
-                    (may_exceed_retention_bytes(at, to, kafka), ExemptionReason::RetentionBytes),
-                    (
-                        !leads && !partition.isr.contains(&at.broker),
-                        ExemptionReason::OutOfSyncFollower,
-                    ),
-                ];
-                cx.mark_evaluated_if(reasons.iter().all(|(applies, _)| !applies));
-
-                if retention.is_none_or(|limit| age + APPEND_GROUPING + CLOCK_ERROR_MAX < limit)
-                    && !cx.skips(&partition.name, &reasons)
-                    && !skips_new_config(at, cx)
-                {
-                    let who = kafka.describe_replica(at);
-                    let message = message!(
-                        "early-retention",
-                        "{who} deletes the records before offset {to} when they are only {age} \
+        if retention.is_none_or(|limit| is_before_retention(age, limit))
+            && !cx.skips(&partition.name, &reasons)
+            && !skips_new_config(at, cx)
+        {
+            let who = kafka.describe_replica(at);
+            let message = message!(
+                "early-retention",
+                "{who} deletes the records before offset {to} when they are only {age} \
                          old, but retention.ms is {retention}",
-                        retention = retention.map_or("-1".to_owned(), |limit| limit.to_string())
-                    );
-                    let Some(retention) = retention else { return cx.fail(message) };
-                    let early = retention.saturating_sub(age + APPEND_GROUPING);
-                    // A record's age is the broker's clock minus the producer's timestamp.
-                    let mut clocks: Vec<_> =
-                        kafka.clients.iter().map(|client| client.node).collect();
-                    clocks.push(kafka.broker(at.broker).node);
-                    let detection = Detection::new(message).off_by(early, clocks, now - age);
-                    cx.report(detection.with_age(WrongAge::TooHigh));
-                }
-            }
-            _ => {}
+                retention = retention.map_or("-1".to_owned(), |limit| limit.to_string())
+            );
+            let Some(retention) = retention else { return cx.fail(message) };
+            let early = retention.saturating_sub(age + APPEND_GROUPING);
+            // A record's age is the broker's clock minus the producer's timestamp.
+            let mut clocks: Vec<_> = kafka.clients.iter().map(|client| client.node).collect();
+            clocks.push(kafka.broker(at.broker).node);
+            let detection = Detection::new(message).off_by(early, clocks, now - age);
+            cx.report(detection.with_age(WrongAge::TooHigh));
         }
     }
-}
-
-/// Returns `true` if the records from this offset onwards may amount to `retention.bytes`.
-fn may_exceed_retention_bytes(at: ReplicaKey, from: Offset, kafka: &KafkaState) -> bool {
-    /// Covers a transaction marker, and the overhead of compression by the broker.
-    const EXTRA_BYTES: u64 = 80;
-    let partition = kafka.partition(at.partition);
-    let Some(limit) = kafka.retention_bytes(&partition.name.topic) else { return false };
-    let end = kafka.replica(at).map_or(from, |replica| replica.log.end());
-    let records = u64::try_from(end.0 - from.0).unwrap_or(0);
-    partition.record_bytes_max.is_none_or(|bytes| records * (bytes + EXTRA_BYTES) >= limit)
 }
 
 /// Returns `true` if a broker may still be using the topic's previous config, and records that the

@@ -65,7 +65,8 @@ impl ExpectationTracker {
         self.conditions.before_step(step, now, &self.firings, view.plan, state);
     }
 
-    /// Records a step, the end of a step's `for`, or one stop or start of a rolling restart.
+    /// Records a fault or a repair, such as the end of a step's `for`, or one stop or start of a
+    /// rolling restart.
     pub fn action_executed(&mut self, now: Instant, is_fault: bool) {
         self.recovery.step_executed(now, is_fault);
         if self.next_sample_at != Instant::NEVER {

@@ -163,7 +163,7 @@ impl Shortfalls {
 
         if !is_kraft
             && !view.plan.brokers.is_empty()
-            && view.controller().is_none_or(|name| !nodes.contains(&name))
+            && view.controller().is_none_or(|name| !can_lead(&name, view.deployment, nodes))
         {
             self.add("no-controller", None, message!("goal-controller", "Kafka has no controller"));
         }

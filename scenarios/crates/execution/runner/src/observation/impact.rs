@@ -12,8 +12,8 @@ use machine::{Instant, SortedMap, SortedSet};
 
 use history::faults::FaultKind;
 use report::impact::{
-    ABORTED_AFTER_COMMIT, Impact, NO_COPY_LEFT, PartitionOutage, PartitionState, RecordLoss,
-    UNEXPLAINED_LOSS,
+    ABORTED_AFTER_COMMIT, DELETED_EARLY, Impact, NO_COPY_LEFT, PartitionOutage, PartitionState,
+    RecordLoss, UNEXPLAINED_LOSS,
 };
 use report::run::{ClientSummary, Outage, ReaderSummary};
 use report::time::duration;
@@ -229,6 +229,7 @@ pub(crate) fn of(
     let mut impact = Impact::default();
     impact.outages = outages;
     impact.lost = losses(kafka);
+    impact.expired_unread = kafka.readers.iter().map(|reader| kafka.expired_unread(reader)).sum();
 
     for (_, partition) in kafka.active_partitions() {
         if impact.data_losses().any(|loss| *loss.topic == *partition.name.topic) {
@@ -296,6 +297,9 @@ fn losses(kafka: &KafkaState) -> Vec<RecordLoss> {
     }
     for (topic, records) in kafka.aborted_after_commit() {
         *counts.entry((topic, ABORTED_AFTER_COMMIT)).or_default() += records;
+    }
+    for (topic, records) in kafka.deleted_early() {
+        *counts.entry((topic, DELETED_EARLY)).or_default() += records;
     }
     for (topic, records) in &kafka.lost.with_metadata {
         *counts.entry((topic, LossCause::ExternalDamage.keyword())).or_default() += records;

@@ -1,7 +1,8 @@
-//! Collects the client outages in the history.
+//! Collects the outages and slow periods of the clients in the history.
 
 use history::faults::FaultKind;
-use history::waits::{ClientOutage, OUTAGE_MIN};
+use history::outages::{self, WaitingPeriod};
+use history::waits::OUTAGE_MIN;
 use history::{History, Service};
 use locales::{Message, message};
 use machine::{Duration, Instant, SortedMap};
@@ -81,30 +82,58 @@ pub fn unavailable_now<'v>(view: &ClusterView<'v>) -> Vec<(&'v str, String)> {
         .collect()
 }
 
-/// Returns the outages of the scenario's own clients, ordered by start time, and the timeline
-/// entries for their starts and ends.
-pub fn observed(plan: &Plan, deployment: &Deployment) -> (Vec<Outage>, Vec<TimelineEntry>) {
+/// What the scenario's own clients went through. Both lists are ordered by start time.
+#[derive(Debug, Default)]
+pub struct ClientImpact {
+    pub outages: Vec<Outage>,
+    pub slow_periods: Vec<Outage>,
+    /// The starts and ends of the outages.
+    pub timeline: Vec<TimelineEntry>,
+}
+
+fn sort(outages: &mut [Outage]) {
+    outages.sort_by(|a, b| (a.from, &a.operation).cmp(&(b.from, &b.operation)));
+}
+
+pub fn observed(plan: &Plan, deployment: &Deployment) -> ClientImpact {
     let history = &deployment.history;
-    let mut outages = Vec::new();
-    let mut timeline = Vec::new();
+    let now = history.now;
+    let mut found = ClientImpact::default();
     for service in services(plan, &deployment.clients) {
+        let Some(log) = history.wait_log(service.node, service.service) else { continue };
         if plan.expectations.is_probe(deployment.world.name_of(service.node)) {
             continue;
         }
 
-        for observed in history.outages(service.node, service.service) {
-            let outage = describe(&service, &observed, deployment);
-            timeline.extend(timeline_entries(&outage, &observed));
-            outages.push(outage);
+        for episode in outages::episodes(history.waits(service.node, service.service), now) {
+            let parts = episode.outages(log, now);
+            let mut slow_period = None;
+            if !matches!(&parts[..], [only] if episode.length(now) <= only.length(now) + OUTAGE_MIN)
+            {
+                let mut slow = describe(&service, &episode, deployment);
+                let longest = episode.waits.iter().map(|wait| wait.length(now)).max();
+                slow.longest_wait = longest.map(|length| duration(length.as_micros()));
+                let longest = parts.iter().map(|part| part.length(now)).max();
+                slow.longest_stretch = longest.map(|length| duration(length.as_micros()));
+                slow_period = Some(slow.period());
+                found.slow_periods.push(slow);
+            }
+            for part in parts {
+                let mut outage = describe(&service, &part, deployment);
+                outage.slow_period = slow_period;
+                found.timeline.extend(timeline_entries(&outage, &part));
+                found.outages.push(outage);
+            }
         }
     }
 
-    outages.sort_by(|a, b| (a.from, &a.operation).cmp(&(b.from, &b.operation)));
-    (outages, timeline)
+    sort(&mut found.outages);
+    sort(&mut found.slow_periods);
+    found
 }
 
-/// Converts an outage in the history into its form in the report.
-fn describe(service: &ClientService, observed: &ClientOutage, deployment: &Deployment) -> Outage {
+/// Converts a period in the history into its form in the report.
+fn describe(service: &ClientService, observed: &WaitingPeriod, deployment: &Deployment) -> Outage {
     let history = &deployment.history;
     let ClientService { name, node, .. } = service;
     let from = observed.from;
@@ -113,15 +142,6 @@ fn describe(service: &ClientService, observed: &ClientOutage, deployment: &Deplo
     let symptom = observed.symptom(history.now);
     let mut outage = Outage::new(name.clone(), duration(from.as_micros()), service.work, symptom);
     outage.to = to.map(|to| duration(to.as_micros()));
-
-    // The longest stretch is reported only if it is notably shorter than the whole outage.
-    let stretch = observed.longest_stretch(history.now);
-    let length = to.unwrap_or(history.now).duration_since(from);
-    let is_intermittent = stretch + OUTAGE_MIN < length;
-    if is_intermittent {
-        outage.longest_stretch = Some(duration(stretch.as_micros()));
-    }
-
     outage.client = deployment.world.name_of(*node).to_owned();
     let group = history.kafka.client_on(*node).and_then(|client| client.group.as_deref());
     outage.group = group.map(str::to_owned);
@@ -244,7 +264,7 @@ pub(crate) fn error_without_success(
 }
 
 /// Returns the partitions that the client waited for, most recent first.
-fn partitions_of(observed: &ClientOutage, history: &History) -> Vec<String> {
+fn partitions_of(observed: &WaitingPeriod, history: &History) -> Vec<String> {
     let mut ends = SortedMap::new();
     for wait in &observed.waits {
         if let Some(partition) = wait.partition {
@@ -258,7 +278,7 @@ fn partitions_of(observed: &ClientOutage, history: &History) -> Vec<String> {
     ends.iter().map(|(index, _)| history.kafka.partitions[*index].name.to_string()).collect()
 }
 
-fn timeline_entries(outage: &Outage, observed: &ClientOutage) -> Vec<TimelineEntry> {
+fn timeline_entries(outage: &Outage, observed: &WaitingPeriod) -> Vec<TimelineEntry> {
     let message = message!(
         "outage-starts",
         "becomes unavailable ({@symptom})",

@@ -48,13 +48,15 @@ impl Runner<'_> {
 
         let clients = summary::clients(plan, deployment);
         let readers = summary::readers(&deployment.history.kafka);
-        let (outages, entries) = outages::observed(plan, deployment);
-        for entry in entries {
+        let outages::ClientImpact { outages, slow_periods, timeline } =
+            outages::observed(plan, deployment);
+        for entry in timeline {
             log.add_to_timeline(entry);
         }
         let partitions = std::mem::take(&mut evaluator.partitions);
         let mut impact =
             impact::of(plan, &deployment.history, outages, partitions, &clients, &readers);
+        impact.slow_periods = slow_periods;
         std::mem::take(service).finish(deployment, &mut impact);
 
         let view = steps.view(plan, deployment);

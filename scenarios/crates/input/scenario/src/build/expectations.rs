@@ -265,7 +265,8 @@ pub fn recovers(within: impl Into<TimeSpan>, start: impl Into<TimePoint>) -> Rec
     }
 }
 
-/// Expects the cluster and its clients to recover no later than `limit` after the last step.
+/// Expects the cluster and its clients to recover no later than `limit` after the last fault or
+/// repair.
 pub fn recovers_within(limit: impl Into<TimeSpan>) -> Recovery {
     Recovery { follows_last_step: true, ..recovers(limit, TimePoint::START) }
 }

@@ -143,7 +143,7 @@ pub struct ExpectedRecovery {
     /// The nodes that must recover. The others may be permanently lost.
     pub nodes: Selector,
     pub within: Located<Window>,
-    /// Whether `within` counts from the last step, instead of from the start of the run.
+    /// Whether `within` counts from the last fault or repair, instead of from the start of the run.
     #[serde(default)]
     pub follows_last_step: bool,
     /// Whether the run ends as soon as the cluster has recovered.
@@ -153,7 +153,11 @@ pub struct ExpectedRecovery {
 impl std::fmt::Display for ExpectedRecovery {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "recovers within {} after ", self.time_limit())?;
-        if self.follows_last_step { f.write_str("the last step") } else { self.within.from.fmt(f) }
+        if self.follows_last_step {
+            f.write_str("the last fault or repair")
+        } else {
+            self.within.from.fmt(f)
+        }
     }
 }
 
@@ -547,7 +551,8 @@ fn read_recovery(fields: &mut TableReader<'_>) -> Option<ExpectedRecovery> {
     fields.require("within", "add a deadline, such as `within = \"60s after STEP-ID\"`");
     let within = fields.time(
         "within",
-        "A time after a step (`60s after up`). In `recovers`, `60s` counts from the last step",
+        "A time after a step (`60s after up`). In `recovers`, `60s` counts from the last fault or \
+         repair",
         parse_recovery_deadline,
     );
     let description = "The nodes that must recover (default: all servers and brokers)";

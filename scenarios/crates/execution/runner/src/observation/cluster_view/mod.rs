@@ -688,7 +688,8 @@ impl KafkaQuery for ClusterView<'_> {
         for (_, records) in self.kafka().losses_without_copy().filter(|(of, _)| *of == topic) {
             lost += records;
         }
-        for (_, records) in self.kafka().aborted_after_commit().filter(|(of, _)| *of == topic) {
+        let unreadable = self.kafka().aborted_after_commit().chain(self.kafka().deleted_early());
+        for (_, records) in unreadable.filter(|(of, _)| *of == topic) {
             lost += records;
         }
         for client in self.plan.clients.iter().filter(|client| client.work.topic() == Some(topic)) {

@@ -280,7 +280,7 @@ impl ServiceLog {
 
     /// Adds everything to `impact`, which must already contain the client outages.
     pub fn finish(mut self, deployment: &Deployment, impact: &mut Impact) {
-        for outage in &mut impact.outages {
+        for outage in impact.outages.iter_mut().chain(&mut impact.slow_periods) {
             let client = deployment.nodes[&outage.client];
             outage.errors = self.client_errors.during(client, outage.period(), deployment.release);
             outage.absent_members = absent_members(outage, deployment);
@@ -333,7 +333,7 @@ fn is_closing(client: NodeId, outage: &Outage, deployment: &Deployment) -> bool 
         })
 }
 
-/// The other members of the client's group that were paused or down during its outage.
+/// The members of the client's group that were paused or down during its outage.
 fn absent_members(outage: &Outage, deployment: &Deployment) -> Vec<String> {
     let history = &deployment.history;
     let from = Instant::from_micros(outage.from.micros());
@@ -344,7 +344,7 @@ fn absent_members(outage: &Outage, deployment: &Deployment) -> Vec<String> {
             && let Some(member) = history.kafka.client_on(fault.node)
             && member.group.is_some()
             && member.group.as_deref() == outage.group.as_deref()
-            && member.name != outage.client
+            && (member.name != outage.client || outage.symptom == Symptom::NoMemberReads)
         {
             names.push(member.name.clone());
         }

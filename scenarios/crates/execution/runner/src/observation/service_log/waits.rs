@@ -1,6 +1,7 @@
 //! Breaks the waits of each client down by partition.
 
-use history::waits::{self, ClientOutage};
+use history::outages::{self, WaitingPeriod};
+use history::waits;
 use history::{History, Service};
 use machine::{Instant, SortedMap};
 use report::impact::{ClientWaits, Wait};
@@ -17,7 +18,7 @@ pub(super) fn of(client: NodeId, history: &History) -> ClientWaits {
     let mut found = ClientWaits::default();
     for (partition, all) in by_partition {
         let mut merged = delays(&all, history);
-        merged.extend(waits::outages(all, &history.faults, history.now).iter().map(outage));
+        merged.extend(outages::episodes(all, history.now).iter().map(outage));
         match partition.map(|index| &history.kafka.partitions[index].name) {
             Some(name) => found.by_partition.entry(name.to_string()).or_default().extend(merged),
             None => found.other = merged,
@@ -30,7 +31,7 @@ pub(super) fn of(client: NodeId, history: &History) -> ClientWaits {
 fn delays(all: &[waits::Wait], history: &History) -> Vec<Wait> {
     let now = history.now;
     let mut kept: Vec<&waits::Wait> = Vec::new();
-    for wait in all.iter().filter(|wait| !wait.is_outage(&history.faults, now)) {
+    for wait in all.iter().filter(|wait| !wait.is_excessive(now)) {
         // With a long `linger.ms`, every batch has a delay, but only the longest ones matter.
         while kept.pop_if(|earlier| earlier.length(now) <= wait.length(now)).is_some() {}
         kept.push(wait);
@@ -38,7 +39,7 @@ fn delays(all: &[waits::Wait], history: &History) -> Vec<Wait> {
     kept.iter().map(|wait| Wait::delay(period(wait.from, wait.to.map(|to| to.at)))).collect()
 }
 
-fn outage(outage: &ClientOutage) -> Wait {
+fn outage(outage: &WaitingPeriod) -> Wait {
     let mut breaks = Vec::new();
     let mut waited_until = outage.from;
     for wait in &outage.waits {

@@ -1,0 +1,129 @@
+//! Cases on both sides of the line between an outage and slowness, and of what `recovers` and
+//! retention count.
+
+use report::impact::DELETED_EARLY;
+use report::run::{Run, Symptom, Verdict};
+use report::style::Style;
+use tests::run_source;
+
+const KRAFT: &str = "controllers = 1\nbrokers = 3\n\
+     topics = [{ name = 't', replicas = [[1, 2, 3]], min-insync-replicas = 2 }]";
+const PRODUCER: &str = "{ id = 'p', produce = { topic = 't', rate = '1/s' } }";
+const MEMBER: &str = "{ id = 'c', consume = { topic = 't', group-id = 'g' } }";
+
+fn run(cluster: &str, clients: &[&str], steps: &str, expect: &str) -> Run {
+    let clients = clients.join(", ");
+    let source = format!(
+        "name = 'test'\nduration = '100s'\nclients = [{clients}]\n[cluster]\n{cluster}\n\
+         [timeline]\nsteps = [{steps}]\n[expect]\n{expect}"
+    );
+    run_source(&source, "test", 1)
+}
+
+fn report(run: &Run) -> String {
+    render::text::short(run, &Style { colour: false, width: 400 })
+}
+
+fn longest_outage_secs(run: &Run) -> u64 {
+    run.impact.outages.iter().map(|outage| run.length_of(outage).as_secs()).max().unwrap_or(0)
+}
+
+#[test]
+fn the_wait_for_a_first_write_is_an_outage() {
+    let late = "{ id = 'p', start = '21s', produce = { topic = 't' } }";
+    let stall = "{ at = '20s', do = 'stall-disk', nodes = 'kafka-2', for = '12s' }";
+    let run = run(KRAFT, &[late], stall, "max-outage = '5s'");
+    assert_eq!(run.verdict, Verdict::Fail);
+    assert!((10..=11).contains(&longest_outage_secs(&run)), "{}", report(&run));
+}
+
+#[test]
+fn the_wait_for_a_first_assignment_is_an_outage() {
+    let cluster = "zookeeper = 1\nbrokers = 3\nkafka-version = '2.8'\n\
+         kafka-config = { 'min.insync.replicas' = 2, 'offsets.topic.replication.factor' = 1, \
+         'offsets.topic.num.partitions' = 1 }\ntopics = [{ name = 't', replication-factor = 3 }]";
+    let repair = "{ at = '30s', do = 'reassign-partitions', topic = '__consumer_offsets', \
+                  replicas = [[1, 2, 3]] }";
+    let run = run(cluster, &[PRODUCER, MEMBER], repair, "max-outage = '5s'");
+    assert_eq!(run.verdict, Verdict::Fail);
+    assert!(longest_outage_secs(&run) >= 27, "{}", report(&run));
+}
+
+#[test]
+fn a_groups_outage_spans_the_restart_of_its_only_member() {
+    let kill = "{ at = '20s', do = 'kill', nodes = 'c', for = '18s' }";
+    let run = run(KRAFT, &[PRODUCER, MEMBER], kill, "max-outage = '30s'");
+    assert_eq!(run.verdict, Verdict::Fail);
+    let [outage] = &run.impact.outages[..] else { panic!("{}", report(&run)) };
+    assert_eq!((outage.symptom, outage.from.as_secs()), (Symptom::NoMemberReads, 20));
+    assert!(longest_outage_secs(&run) >= 40, "{}", report(&run));
+}
+
+#[test]
+fn a_limit_is_untested_if_an_absence_and_an_outage_exceed_it_together() {
+    let steps = "{ at = '20s', do = 'kill', nodes = 'p', for = '6s' }, \
+                 { at = '25s', do = 'stall-disk', nodes = 'kafka-2', for = '7s' }";
+    let verdict = |limit| run(KRAFT, &[PRODUCER], steps, limit).verdict;
+    assert_eq!(verdict("max-outage = '8s'"), Verdict::Inconclusive);
+    assert_eq!(verdict("max-outage = '13s'"), Verdict::Pass);
+}
+
+#[test]
+fn a_slow_link_is_slowness_and_delays_the_recovery() {
+    let slow = "{ id = 'slow', at = '20s', do = 'latency', from = 'kafka-1', to = 'kafka-3', \
+                latency = '600ms', for = '50s' }";
+    let limited = run(KRAFT, &[PRODUCER], slow, "max-outage = '15s'");
+    let text = report(&limited);
+    assert_eq!(limited.verdict, Verdict::Pass, "{text}");
+    assert!(limited.length_of(&limited.impact.slow_periods[0]).as_secs() >= 45, "{text}");
+    assert!(text.contains("Producer p had delays of up to "), "{text}");
+
+    let recovering = run(KRAFT, &[PRODUCER], slow, "recovers = '30s after slow'");
+    assert_eq!(recovering.verdict, Verdict::Fail);
+}
+
+#[test]
+fn a_query_does_not_move_the_recovery_deadline() {
+    let cluster = KRAFT.replace("replicas = 2", "replicas = 2, size = '5GB'");
+    let steps = "{ at = '10s', do = 'wipe', nodes = 'kafka-3' }, \
+                 { at = '25s', do = 'start', nodes = 'kafka-3' }, \
+                 { at = '78s', do = 'describe-topic', topic = 't' }";
+    assert_eq!(run(&cluster, &[PRODUCER], steps, "recovers = '15s'").verdict, Verdict::Fail);
+}
+
+#[test]
+fn the_controller_need_not_be_one_of_the_nodes_that_must_recover() {
+    let cluster = "zookeeper = 3\nbrokers = 3\ntopics = [{ name = 't', replicas = [[2, 1, 3]] }]";
+    let step = "{ id = 'bounce', at = '10s', do = 'restart', nodes = 'zk-1' }";
+    for broker in ["kafka-1", "kafka-2", "kafka-3"] {
+        let expect = format!("recovers = {{ within = '80s', nodes = 'zk-*, {broker}' }}");
+        let run = run(cluster, &[], step, &expect);
+        assert_eq!(run.verdict, Verdict::Pass, "{}", report(&run));
+    }
+}
+
+fn with_retention(retention_ms: u32, steps: &str) -> Run {
+    let cluster = format!(
+        "zookeeper = 1\nbrokers = 1\nkafka-version = '3.9'\n\
+         kafka-config = {{ 'log.retention.check.interval.ms' = 5000 }}\n\
+         topics = [{{ name = 't', config = {{ 'retention.ms' = {retention_ms} }} }}]"
+    );
+    let producer = "{ id = 'p', produce = { topic = 't', batches = 20 } }";
+    let late = "{ id = 'c', start = '80s', consume = { topic = 't' } }";
+    run(&cluster, &[producer, late], steps, "no-data-loss = true")
+}
+
+#[test]
+fn records_that_a_clock_jump_deletes_are_lost() {
+    let jump = "{ at = '50s', do = 'clock-jump', nodes = 'kafka-1', by = '+2h', for = '15s' }";
+    let run = with_retention(3_600_000, jump);
+    assert_eq!(run.verdict, Verdict::Fail);
+    assert_eq!((run.impact.lost_records(), &*run.impact.lost[0].cause), (20, DELETED_EARLY));
+}
+
+#[test]
+fn records_that_expire_unread_are_reported() {
+    let run = with_retention(20_000, "");
+    assert_eq!((run.verdict, run.impact.lost_records()), (Verdict::Pass, 0));
+    assert!(report(&run).contains("20 deleted by retention before a consumer read them"));
+}
