@@ -1,11 +1,11 @@
-//! Compares one scenario across Kafka versions and modes, in a table with one column per variant.
-//! With several seeds, each cell shows the range of values.
+//! Compares one scenario across Kafka versions and modes, or with its fix, in a table with one
+//! column per variant. With several seeds, each cell shows the range of values.
 
 use report::recording::{BrokerState, Recording};
-use report::run::{ExpectationKind, ExpectationStatus, Run, Verdict};
+use report::run::{ExpectationKind, ExpectationStatus, Outage, Run, Verdict};
 use report::run_data;
 use report::style::{Paint, Style, escape_control_chars, group_digits};
-use report::time::Micros;
+use report::time::{Micros, covered_time};
 
 use crate::text::{first_reason, table, verdict_text};
 
@@ -17,6 +17,8 @@ const COLUMN_GAP: usize = 3;
 pub struct VariantTable {
     columns: Vec<VariantColumn>,
     rows: Vec<MeasuredRow>,
+    /// Whether the table also shows the work that was done, which a fix can reduce.
+    counts_work: bool,
 }
 
 #[derive(Debug, Default)]
@@ -40,6 +42,8 @@ struct MeasuredRow {
 enum RowKind {
     /// A duration in µs.
     Time,
+    /// A duration in µs. The row is only shown if some run has a non-zero one.
+    RareTime,
     /// A count. The row is only shown if some run has a non-zero count.
     Count,
     /// The time until a condition became true.
@@ -49,6 +53,14 @@ enum RowKind {
 }
 
 impl VariantTable {
+    /// A table whose two columns are a scenario and its fixed version.
+    pub fn before_and_after() -> Self {
+        let mut table = Self { counts_work: true, ..Self::default() };
+        table.add_variant("before".to_owned(), None);
+        table.add_variant("after".to_owned(), None);
+        table
+    }
+
     /// Adds a column. `note` explains why the column has no runs, or how its runs differ from the
     /// others.
     pub fn add_variant(&mut self, kafka_variant: String, note: Option<String>) {
@@ -62,8 +74,13 @@ impl VariantTable {
             .columns
             .iter()
             .position(|column| run.kafka_variant.as_ref() == Some(&column.kafka_variant));
-        let Some(place) = place else { return };
+        if let Some(place) = place {
+            self.add_to(place, run);
+        }
+    }
 
+    /// Adds a run to the column with this index.
+    pub fn add_to(&mut self, place: usize, run: &Run) {
         let column = &mut self.columns[place];
         // Only the first run with each verdict gets a note.
         if let Some(reason) = first_reason(run)
@@ -79,7 +96,8 @@ impl VariantTable {
         column.violated.extend(violated.map(|expected| expected.condition.clone()));
 
         let mut seen: Vec<usize> = Vec::new();
-        for VariantMeasurement { name, kind, value } in measure(run) {
+        let work = if self.counts_work { count_work(run) } else { Vec::new() };
+        for VariantMeasurement { name, kind, value } in work.into_iter().chain(measure(run)) {
             // A scenario may expect the same condition in several windows.
             let mut free = (0..self.rows.len()).filter(|row| !seen.contains(row));
             let row = free.find(|row| self.rows[*row].name == name).unwrap_or(self.rows.len());
@@ -101,7 +119,8 @@ impl VariantTable {
     /// Returns one row per measurement: its name, followed by one cell per Kafka variant.
     pub fn rows(&self) -> Vec<Vec<String>> {
         let shown = self.rows.iter().filter(|row| {
-            row.kind != RowKind::Count || row.values.iter().any(|(_, count)| *count > 0)
+            !matches!(row.kind, RowKind::Count | RowKind::RareTime)
+                || row.values.iter().any(|(_, count)| *count > 0)
         });
         shown.map(|row| self.row(&row.label(), &|place, column| row.cell(place, column))).collect()
     }
@@ -170,14 +189,14 @@ impl MeasuredRow {
                 RowKind::Delay => "timed out",
                 RowKind::Met if column.violated.contains(&self.name) => "violated",
                 RowKind::Met => "not evaluated",
-                RowKind::Time | RowKind::Count => "-",
+                RowKind::Time | RowKind::RareTime | RowKind::Count => "-",
             }
             .to_owned();
         };
 
         let seconds = range_text(min, max, |micros| format!("{:.1}", micros as f64 / 1e6));
         let text = match self.kind {
-            RowKind::Time => format!("{seconds} s"),
+            RowKind::Time | RowKind::RareTime => format!("{seconds} s"),
             RowKind::Delay => format!("after {seconds} s"),
             RowKind::Count => range_text(min, max, group_digits),
             RowKind::Met => "held".to_owned(),
@@ -203,9 +222,27 @@ struct VariantMeasurement {
     value: Option<u64>,
 }
 
+fn count_work(run: &Run) -> Vec<VariantMeasurement> {
+    let impact = &run.impact;
+    let mut counts = vec![
+        ("records lost".to_owned(), impact.lost_records()),
+        ("records skipped".to_owned(), impact.skipped),
+        ("records expired unread".to_owned(), impact.expired_unread),
+        ("records redelivered".to_owned(), impact.redelivered),
+        ("node exits".to_owned(), impact.node_failures.iter().map(|exit| exit.count).sum()),
+    ];
+    for client in &run.clients {
+        counts.push((format!("{} acknowledged", client.operation), client.acknowledged));
+        counts.push((format!("{} read", client.operation), client.read));
+    }
+    let rows = counts.into_iter();
+    rows.map(|(name, count)| VariantMeasurement { name, kind: RowKind::Count, value: Some(count) })
+        .collect()
+}
+
 fn measure(run: &Run) -> Vec<VariantMeasurement> {
     let mut rows = Vec::new();
-    if let Some(recording) = run_data::recording(run) {
+    if let Some(recording) = run_data::recording(run).filter(|_| run.kafka_version.is_some()) {
         rows.push(VariantMeasurement {
             name: "no active controller".to_owned(),
             kind: RowKind::Time,
@@ -214,11 +251,16 @@ fn measure(run: &Run) -> Vec<VariantMeasurement> {
     }
 
     for client in &run.clients {
-        let outages =
-            run.impact.outages.iter().filter(|outage| outage.operation == client.operation);
-        let lengths = outages.map(|outage| run.length_of(outage).micros());
+        let time = |lists: &[&Vec<Outage>]| {
+            let all = lists.iter().copied().flatten();
+            let own = all.filter(|outage| outage.operation == client.operation);
+            covered_time(own.map(Outage::period).collect(), run.end()).micros()
+        };
+        let unavailable = time(&[&run.impact.outages]);
+        let slow = time(&[&run.impact.outages, &run.impact.slow_periods]) - unavailable;
         for (what, kind, value) in [
-            ("unavailable", RowKind::Time, lengths.sum()),
+            ("unavailable", RowKind::Time, unavailable),
+            ("slow", RowKind::RareTime, slow),
             ("failed", RowKind::Count, client.rejected + client.given_up),
             ("lost", RowKind::Count, client.lost),
             ("duplicated", RowKind::Count, client.duplicated),

@@ -223,7 +223,7 @@ const EXEMPTED: &str = "Exempted violations";
 /// Describes an outage that no `outage` entry matches. `max-outage` may still allow it.
 pub(crate) const NOT_LISTED: &str = "not listed";
 
-pub(crate) fn verdict_text(verdict: Verdict, style: &Style) -> String {
+pub fn verdict_text(verdict: Verdict, style: &Style) -> String {
     style.paint(verdict.paint(), verdict.word())
 }
 

@@ -29,6 +29,10 @@ pub struct SeedArgs {
 }
 
 impl SeedArgs {
+    pub fn of(seeds: RangeInclusive<u64>) -> Self {
+        Self { seed: None, seeds: Some(seeds) }
+    }
+
     /// The requested seeds; `None` if the command's default applies.
     pub fn range(&self) -> Option<RangeInclusive<u64>> {
         self.seeds.clone().or(self.seed.map(|seed| seed..=seed))

@@ -51,6 +51,7 @@ mod redaction;
 mod scenario_error;
 pub mod schema;
 mod seeds;
+mod setting_change;
 pub mod stored_format;
 mod syntax;
 pub mod target_cluster;
@@ -80,6 +81,7 @@ pub use parser::{
 };
 pub use scenario_error::{ScenarioError, render_diagnostics};
 pub use seeds::parse_seeds;
+pub use setting_change::SettingChange;
 pub use syntax::file_context::{Located, Source, Span, render};
 pub use syntax::formatter::format_source;
 pub use syntax::table_reader::toml_string;

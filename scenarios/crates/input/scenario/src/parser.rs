@@ -106,7 +106,7 @@ fn parse_changed(
     cx.finish(scenario)
 }
 
-fn merge<'a>(table: &mut DeTable<'a>, patch: &DeTable<'a>) {
+pub(crate) fn merge<'a>(table: &mut DeTable<'a>, patch: &DeTable<'a>) {
     for (key, value) in patch {
         let own = table.get_mut(key.get_ref().as_ref()).map(Spanned::get_mut);
         if let (Some(DeValue::Table(own)), DeValue::Table(patch)) = (own, value.get_ref()) {
@@ -118,7 +118,7 @@ fn merge<'a>(table: &mut DeTable<'a>, patch: &DeTable<'a>) {
 }
 
 /// Strips the source locations from a patch value, because they refer to another file.
-fn without_locations<'a>(value: &Spanned<DeValue<'a>>) -> Spanned<DeValue<'a>> {
+pub(crate) fn without_locations<'a>(value: &Spanned<DeValue<'a>>) -> Spanned<DeValue<'a>> {
     let value = match value.get_ref() {
         DeValue::Array(items) => DeValue::Array(items.iter().map(without_locations).collect()),
         DeValue::Table(entries) => {

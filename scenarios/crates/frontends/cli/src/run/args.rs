@@ -27,6 +27,9 @@ Examples:
   # Run a scenario on a ZooKeeper ensemble with one config file per server
   rehearsal run lose-the-leader --cluster zk-1/zoo.cfg zk-2/zoo.cfg zk-3/zoo.cfg
 
+  # Test a fix on five seeds, in a before-and-after table
+  rehearsal run rolling-restart-of-consumers --try heartbeat.interval.ms=1000
+
   # Compare Kafka versions side by side
   rehearsal run lose-the-leader-broker --kafka-version 3.9-zookeeper,4.1-kraft
 
@@ -68,6 +71,12 @@ pub struct RunArgs {
     /// also generate the cluster and the clients
     #[arg(long, conflicts_with = "seeds")]
     pub chaos: bool,
+    /// Compare the scenario with your fix, and exit as the fixed version does. A change is a
+    /// setting such as acks=all or orders:retention.ms=60000, a changed scenario, or the changed
+    /// cluster files
+    #[arg(long = "try", value_name = "CHANGE", num_args = 1.., value_hint = ValueHint::FilePath)]
+    #[arg(conflicts_with_all = NOT_WITH_TRY)]
+    pub fix: Vec<String>,
     #[command(flatten)]
     pub target: TargetArgs,
     #[command(flatten)]
@@ -111,6 +120,8 @@ pub struct RunArgs {
 }
 
 const OUTPUT: &str = "Output";
+const NOT_WITH_TRY: [&str; 8] =
+    ["chaos", "verbose", "quiet", "json", "save", "trace", "metrics", "alerts"];
 
 impl RunArgs {
     pub fn seeds(&self) -> RangeInclusive<u64> {
@@ -120,6 +131,11 @@ impl RunArgs {
     /// Whether the results are shown as tables with one column per Kafka version.
     pub fn compares_variants(&self) -> bool {
         self.target.each_variant().len() > 1 && !(self.json || self.quiet || self.chaos)
+    }
+
+    /// Whether the runs are summarised in a table, which needs their recordings.
+    pub fn prints_table(&self) -> bool {
+        self.compares_variants() || !self.fix.is_empty()
     }
 
     /// Whether the output is the report of a single run.

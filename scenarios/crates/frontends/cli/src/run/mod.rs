@@ -2,6 +2,8 @@
 //! order.
 
 mod args;
+mod before_and_after;
+mod fix;
 mod output;
 mod reproduce;
 mod worker;
@@ -38,6 +40,9 @@ pub fn run(args: &RunArgs) -> Exit {
     if args.files.is_empty() {
         // `--chaos` without a scenario is represented by an empty file name.
         args.files.push(String::new());
+    }
+    if !args.fix.is_empty() {
+        return diagnostics::exit_of(before_and_after::run(&args));
     }
     diagnostics::exit_of(prepare(&args).map(|jobs| run_jobs(&Arc::new(jobs))))
 }
@@ -113,6 +118,7 @@ fn load_all(args: &RunArgs) -> Result<RunInputs, CommandError> {
 fn open_files(args: &RunArgs, scenarios: &[LoadedScenario]) -> Result<RunFiles, OutputError> {
     let named = args.files.iter().map(PathBuf::from).chain(args.target.files().to_vec());
     let named = named.chain(args.monitoring.input_files());
+    let named = named.chain(args.fix.iter().map(PathBuf::from));
     let inputs = named.chain(scenarios.iter().flat_map(LoadedScenario::input_files));
     let mut outputs = Outputs::new(args.output, inputs).with_json(args.json);
     Ok(RunFiles {
@@ -166,6 +172,7 @@ fn prepare(args: &RunArgs) -> Result<Jobs, CommandError> {
         simulated_ms,
         logger,
         rules,
+        undiagnosed: Default::default(),
     })
 }
 
@@ -253,6 +260,12 @@ fn run_jobs(jobs: &Arc<Jobs>) -> Exit {
     match end {
         OutputEnd::Complete => output.finish(),
         OutputEnd::BrokenPipe => Exit::BrokenPipe,
+        OutputEnd::Interrupted(exit) if let Some(finished) = jobs.swap_undiagnosed(None) => {
+            output.add_run(&finished);
+            output.finish();
+            terminal::print_to_stderr("interrupted: the run is complete, but not its diagnosis\n");
+            exit
+        }
         OutputEnd::Interrupted(exit) => {
             output.interrupted();
             output.finish();

@@ -1,6 +1,7 @@
 //! Executes one run of `rehearsal run` on a worker thread, and collects what its outputs need.
 
 use std::io::Write;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use cluster::diagnostic::Diagnostic;
@@ -40,9 +41,17 @@ pub struct Jobs {
     pub logger: Option<Logger>,
     /// The rules of `--alerts`.
     pub rules: Option<Rules>,
+    /// The run that is being diagnosed, so that an interruption does not lose it.
+    pub undiagnosed: Mutex<Option<FinishedRun>>,
 }
 
 impl Jobs {
+    /// Replaces the run that is being diagnosed, and returns the previous one.
+    pub fn swap_undiagnosed(&self, run: Option<FinishedRun>) -> Option<FinishedRun> {
+        let mut kept = self.undiagnosed.lock().expect("no thread panics while it holds the lock");
+        std::mem::replace(&mut kept, run)
+    }
+
     /// The number of runs that are executed in parallel. The logs of several runs must not mix.
     pub fn worker_count(&self) -> usize {
         let threads = if self.logger.is_some() { 1 } else { self.args.jobs.count() };
@@ -111,7 +120,7 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
         trace: trace.as_mut().map(|bytes| bytes as &mut dyn Write),
         on_progress: Some(&mut on_progress),
         reproduce_command: reproduce::rerun_command(&loaded.path, seed, args.chaos, &target),
-        builds_recording: args.compares_variants(),
+        builds_recording: args.prints_table(),
         scrapes: args.metrics.is_some().then_some(scrapes),
         logger: jobs.logger.clone(),
         stops_at_memory_limit: true,
@@ -151,18 +160,6 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
         run = with_coverage(run);
     }
 
-    // Re-runs on Apache's code are slow, so they are left to `explain`.
-    if loaded.engine.is_model() && args.total_runs() == 1 && (!args.quiet || args.html.is_some()) {
-        if args.prints_report() && !args.verbose {
-            preview(text::result(&run, &terminal::stdout_style()));
-        }
-        let subjects = run.leading_subjects();
-        diagnosis::diagnose(&mut run, &subjects, &case);
-    }
-    if args.html.is_some() {
-        case.add_traffic(&mut run);
-    }
-
     let mut record = None;
     if args.save.is_some() {
         let recorded = record::record(scenario, cluster, &run, args.target.files());
@@ -176,7 +173,27 @@ pub fn execute(jobs: &Jobs, id: RunId, preview: &dyn Fn(String)) -> FinishedRun 
         metrics = Some(monitoring::time_series(scraped, &exporter));
     }
 
-    FinishedRun { run, record, trace, metrics }
+    let mut finished = FinishedRun { run, record, trace, metrics };
+    // Re-runs on Apache's code are slow, so they are left to `explain`.
+    if loaded.engine.is_model() && args.total_runs() == 1 && (!args.quiet || args.html.is_some()) {
+        let mut run = finished.run.clone();
+        jobs.swap_undiagnosed(Some(finished));
+        if args.prints_report() && !args.verbose {
+            preview(text::result(&run, &terminal::stdout_style()));
+        }
+        let subjects = run.leading_subjects();
+        diagnosis::diagnose(&mut run, &subjects, &case);
+        // After an interruption, the files have been written and nobody reads this result.
+        let (record, trace, metrics) = jobs
+            .swap_undiagnosed(None)
+            .map(|kept| (kept.record, kept.trace, kept.metrics))
+            .unwrap_or_default();
+        finished = FinishedRun { run, record, trace, metrics };
+    }
+    if args.html.is_some() {
+        case.add_traffic(&mut finished.run);
+    }
+    finished
 }
 
 /// Runs the case again. If the result differs from this run or from the saved one, the run says so,

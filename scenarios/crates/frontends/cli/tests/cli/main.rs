@@ -23,6 +23,7 @@ mod properties;
 #[path = "../../../../input/scenario/tests/it/schema_validator.rs"]
 mod schema_validator;
 mod secrets;
+mod try_fix;
 mod unknowns;
 mod untrusted_files;
 mod up;

@@ -130,6 +130,23 @@ fn an_interrupted_command_says_how_to_continue() {
 }
 
 #[test]
+fn an_interrupted_diagnosis_keeps_the_run_and_its_files() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let [saved, page] =
+        ["run.toml", "run.html"].map(|name| directory.path().join(name).display().to_string());
+    let name = "lose-two-of-three-zookeepers-under-load";
+    let mut child = started(command(&["run", name, "--save", &saved, "--html", &page]));
+    let mut out = BufReader::new(child.stdout.take().expect("the stream is piped"));
+    // The verdict is printed when the diagnosis begins.
+    out.read_line(&mut String::new()).expect("the verdict is printed");
+    interrupt(&child);
+    assert!(rest(out).contains("Replay: "));
+    child.wait().expect("the process exits");
+    assert_eq!(crate::rehearsal(&["run", "--quiet", &saved]).code, Some(0));
+    assert!(std::fs::read_to_string(&page).expect("the report exists").contains(name));
+}
+
+#[test]
 fn finished_scenarios_are_printed_before_an_interrupt() {
     let (_directory, [good, _, slow]) = scenarios();
     let mut child = started(command(&["run", &good, &slow, &good, "--seeds", "3..4", "--quiet"]));

@@ -71,7 +71,7 @@ impl PropertyNames {
     }
 
     /// Returns the key for a property, or for one of its aliases.
-    fn key_of(&self, name: &str) -> Option<&'static str> {
+    pub fn key_of(&self, name: &str) -> Option<&'static str> {
         let alias = PRODUCER_ALIASES.iter().find(|(alias, _)| *alias == name);
         let name = alias.map_or(name, |(_, java_name)| java_name);
         self.keys().find(|(known, _)| *known == name).map(|(_, key)| key)
