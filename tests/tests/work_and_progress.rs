@@ -1,9 +1,11 @@
 //! Cases on both sides of the line between an outage and slowness, and of what `recovers` and
 //! retention count.
 
+use explore::diagnosis;
 use report::impact::DELETED_EARLY;
 use report::run::{Run, Symptom, Verdict};
 use report::style::Style;
+use runner::{Case, RunObserver};
 use tests::run_source;
 
 const KRAFT: &str = "controllers = 1\nbrokers = 3\n\
@@ -11,13 +13,16 @@ const KRAFT: &str = "controllers = 1\nbrokers = 3\n\
 const PRODUCER: &str = "{ id = 'p', produce = { topic = 't', rate = '1/s' } }";
 const MEMBER: &str = "{ id = 'c', consume = { topic = 't', group-id = 'g' } }";
 
-fn run(cluster: &str, clients: &[&str], steps: &str, expect: &str) -> Run {
+fn source(cluster: &str, clients: &[&str], steps: &str, expect: &str) -> String {
     let clients = clients.join(", ");
-    let source = format!(
+    format!(
         "name = 'test'\nduration = '100s'\nclients = [{clients}]\n[cluster]\n{cluster}\n\
          [timeline]\nsteps = [{steps}]\n[expect]\n{expect}"
-    );
-    run_source(&source, "test", 1)
+    )
+}
+
+fn run(cluster: &str, clients: &[&str], steps: &str, expect: &str) -> Run {
+    run_source(&source(cluster, clients, steps, expect), "test", 1)
 }
 
 fn report(run: &Run) -> String {
@@ -110,7 +115,7 @@ fn with_retention(retention_ms: u32, steps: &str) -> Run {
     );
     let producer = "{ id = 'p', produce = { topic = 't', batches = 20 } }";
     let late = "{ id = 'c', start = '80s', consume = { topic = 't' } }";
-    run(&cluster, &[producer, late], steps, "no-data-loss = true")
+    run(&cluster, &[producer, late, &late.replace("'c'", "'d'")], steps, "no-data-loss = true")
 }
 
 #[test]
@@ -126,4 +131,39 @@ fn records_that_expire_unread_are_reported() {
     let run = with_retention(20_000, "");
     assert_eq!((run.verdict, run.impact.lost_records()), (Verdict::Pass, 0));
     assert!(report(&run).contains("20 deleted by retention before a consumer read them"));
+}
+
+#[test]
+fn a_success_between_failed_writes_ends_no_outage() {
+    let producer = "{ id = 'p', produce = { topic = 't', rate = '100/s', bytes = 10000, \
+                    in-flight = 1, buffer-memory = 200000, max-block = '10ms' } }";
+    let slow = "{ at = '20s', do = 'latency', from = 'kafka-1', to = 'kafka-3', \
+                latency = '200ms', for = '20s' }";
+    let run = run(KRAFT, &[producer], slow, "max-outage = '5s'");
+    assert_eq!(run.verdict, Verdict::Fail);
+    assert!((18..=21).contains(&longest_outage_secs(&run)), "{}", report(&run));
+}
+
+#[test]
+fn a_rebalance_ends_no_outage() {
+    let cluster = format!("{KRAFT}\nkafka-config = {{ 'offsets.topic.num.partitions' = 1 }}");
+    let second = "{ id = 'a', start = '40s', consume = { topic = 't', group-id = 'g' } }";
+    let cut = "{ at = '20s', do = 'partition', from = 'a, c', to = 'kafka-1', for = '40s' }";
+    for seed in 1..=4 {
+        let source = source(&cluster, &[PRODUCER, MEMBER, second], cut, "max-outage = '30s'");
+        let run = run_source(&source, "test", seed);
+        assert_eq!(run.verdict, Verdict::Fail, "{}", report(&run));
+    }
+}
+
+#[test]
+#[ignore = "full suite"]
+fn a_run_that_ends_sooner_has_not_done_less_work() {
+    let kill = "{ at = '15s', do = 'kill', nodes = 'c', for = '3s' }";
+    let expect = "recovers = { within = '70s', ends-run = true }";
+    let scenario = scenario::parse(&source(KRAFT, &[PRODUCER, MEMBER], kill, expect), "test");
+    let scenario = scenario.expect("the scenario parses");
+    let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
+    let run = diagnosis::run(&Case::new(&scenario, &cluster, 1), &mut RunObserver::default());
+    assert!(report(&run).contains("session.timeout.ms=22500 for consumers"), "{}", report(&run));
 }

@@ -1,6 +1,8 @@
 //! Compares one scenario across Kafka versions and modes, or with its fix, in a table with one
 //! column per variant. With several seeds, each cell shows the range of values.
 
+use std::collections::BTreeSet;
+
 use report::recording::{BrokerState, Recording};
 use report::run::{ExpectationKind, ExpectationStatus, Outage, Run, Verdict};
 use report::run_data;
@@ -28,6 +30,8 @@ struct VariantColumn {
     notes: Vec<String>,
     /// The expectations that at least one run violated.
     violated: Vec<String>,
+    /// The expectations of the column's scenario.
+    expected: BTreeSet<String>,
 }
 
 #[derive(Debug)]
@@ -94,6 +98,7 @@ impl VariantTable {
             .iter()
             .filter(|expected| expected.status == ExpectationStatus::Violated);
         column.violated.extend(violated.map(|expected| expected.condition.clone()));
+        column.expected.extend(run.expectations.iter().map(|expected| expected.condition.clone()));
 
         let mut seen: Vec<usize> = Vec::new();
         let work = if self.counts_work { count_work(run) } else { Vec::new() };
@@ -109,6 +114,13 @@ impl VariantTable {
             }
             seen.push(row);
         }
+    }
+
+    /// The expectations of one column that another, which has runs, lacks.
+    pub fn expectations_only_in(&self, column: usize, other: usize) -> Vec<&str> {
+        let (column, other) = (&self.columns[column], &self.columns[other]);
+        let only = column.expected.difference(&other.expected).map(String::as_str);
+        only.filter(|_| !other.verdicts.is_empty()).collect()
     }
 
     /// Returns the values of the named measurement for the runs in a column. Times are in µs.
@@ -186,10 +198,10 @@ impl MeasuredRow {
         let values = self.values(place);
         let Some((min, max)) = values.clone().min().zip(values.clone().max()) else {
             return match self.kind {
-                RowKind::Delay => "timed out",
+                RowKind::Delay if column.violated.contains(&self.name) => "timed out",
                 RowKind::Met if column.violated.contains(&self.name) => "violated",
-                RowKind::Met => "not evaluated",
-                RowKind::Time | RowKind::RareTime | RowKind::Count => "-",
+                _ if column.expected.contains(&self.name) => "not evaluated",
+                _ => "-",
             }
             .to_owned();
         };
@@ -235,8 +247,11 @@ fn count_work(run: &Run) -> Vec<VariantMeasurement> {
         counts.push((format!("{} acknowledged", client.operation), client.acknowledged));
         counts.push((format!("{} read", client.operation), client.read));
     }
-    let rows = counts.into_iter();
-    rows.map(|(name, count)| VariantMeasurement { name, kind: RowKind::Count, value: Some(count) })
+    let rows = counts.into_iter().map(|(name, count)| (name, RowKind::Count, count));
+    // A run that ends on recovery does less work if it recovers sooner.
+    let length = ("length of the run".to_owned(), RowKind::Time, run.end().micros());
+    rows.chain([length])
+        .map(|(name, kind, value)| VariantMeasurement { name, kind, value: Some(value) })
         .collect()
 }
 

@@ -16,6 +16,8 @@ pub struct ImpactDigest {
     had_log_gap: bool,
     has_outage: bool,
     has_lasting_outage: bool,
+    #[serde(default)]
+    has_lasting_slowness: bool,
     duplicated: u64,
     skipped: u64,
     redelivered: u64,
@@ -30,6 +32,8 @@ impl From<&Impact> for ImpactDigest {
             had_log_gap: impact.had_log_gap,
             has_outage: !impact.outages.is_empty(),
             has_lasting_outage: impact.has_lasting_outage(),
+            has_lasting_slowness: !impact.has_lasting_outage()
+                && impact.slow_periods.iter().any(|slow| slow.to.is_none()),
             duplicated: impact.duplicated,
             skipped: impact.skipped,
             redelivered: impact.redelivered,
@@ -77,6 +81,7 @@ pub struct ImpactCounts {
     log_gap: SeedCount,
     outage: SeedCount,
     lasting_outage: SeedCount,
+    lasting_slowness: SeedCount,
     duplicated: SeedCount,
     skipped: SeedCount,
     redelivered: SeedCount,
@@ -92,6 +97,7 @@ impl ImpactCounts {
         self.log_gap.add_if(seed, impact.had_log_gap);
         self.outage.add_if(seed, impact.has_outage);
         self.lasting_outage.add_if(seed, impact.has_lasting_outage);
+        self.lasting_slowness.add_if(seed, impact.has_lasting_slowness);
         self.duplicated.add_if(seed, impact.duplicated > 0);
         self.skipped.add_if(seed, impact.skipped > 0);
         self.redelivered.add_if(seed, impact.redelivered > 0);
@@ -126,6 +132,7 @@ impl ImpactCounts {
             (&self.log_gap, "had a gap between segments, where Kafka can lose records"),
             (&self.outage, "had an outage"),
             (&self.lasting_outage, "ended during an outage"),
+            (&self.lasting_slowness, "ended while a client was slow or lagging"),
             (&self.skipped, "had a consumer that skipped records"),
             (&self.duplicated, "stored duplicate records"),
             (&self.redelivered, "redelivered records to a consumer group"),

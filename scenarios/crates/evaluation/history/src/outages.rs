@@ -1,7 +1,8 @@
 //! The single definition of an outage: time in which a client has work and makes no progress.
 //!
 //! Excessive waits that follow each other closely form an *episode*. Its outages are the parts in
-//! which a partition, or the whole client, made no progress. The rest of it is slowness.
+//! which a partition, or the whole client, made no progress, or in which operations kept failing.
+//! The rest of it is slowness.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -89,7 +90,7 @@ impl WaitingPeriod {
             outages.extend(without_progress(&waits, partition, progress, now));
         }
         outages.retain(|outage| outage.is_excessive(now));
-        join_simultaneous(outages, now)
+        join_simultaneous(join_failures(outages), now)
     }
 }
 
@@ -159,6 +160,24 @@ fn without_progress(
         }
     }
     by_gap.into_values().flat_map(|waits| merge(waits, OUTAGE_MIN)).collect()
+}
+
+/// A success does not end an outage if the next operation fails within [`STABLE_TIME`].
+fn join_failures(outages: Vec<WaitingPeriod>) -> Vec<WaitingPeriod> {
+    let (mut failing, others): (Vec<_>, Vec<_>) = outages
+        .into_iter()
+        .partition(|outage| outage.waits.iter().any(|wait| wait.symptom == Symptom::Fails));
+    failing.sort_by_key(|outage| outage.from);
+    failing.dedup_by(|next, kept| {
+        let continues = kept.to.is_none_or(|to| next.from < to.at + STABLE_TIME);
+        if continues {
+            kept.to = later(kept.to, next.to);
+            kept.waits.append(&mut next.waits);
+        }
+        continues
+    });
+    failing.extend(others);
+    failing
 }
 
 /// Adds each outage to a longer one that covers it, give or take [`OUTAGE_MIN`]. The longer outage

@@ -323,7 +323,12 @@ fn does_less_work(before: &Run, after: &Run) -> bool {
     let read = |run: &Run| run.readers.iter().map(|reader| reader.read).sum();
     let counts = [(acknowledged(before), acknowledged(after)), (read(before), read(after))];
     let lost = before.impact.lost_records();
-    counts.into_iter().any(|(done, left)| 10 * left < 9 * done.saturating_sub(lost))
+    // A run that recovers sooner may end sooner. The cluster's start then takes more of its time.
+    let share = after.end().div_duration_f64(before.end());
+    let expected = if share < 1.0 { 0.9 * share * share.max(0.75) } else { 0.9 };
+    counts
+        .into_iter()
+        .any(|(done, left)| (left as f64) < expected * done.saturating_sub(lost) as f64)
 }
 
 /// The first exit in `after` whose error no node had in `before`.

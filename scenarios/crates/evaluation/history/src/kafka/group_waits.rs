@@ -22,7 +22,7 @@ impl KafkaState {
                 && reader.has_begun(key)
                 && !self.members_of(index).any(|(_, member)| member.reads(key))
             {
-                self.add_orphan(index, key, self.now);
+                self.add_orphan(index, key, self.now, None);
             }
         }
     }
@@ -45,7 +45,23 @@ impl KafkaState {
         }
         stop(&mut self.clients[client], now);
         for (key, since) in backlogs {
-            self.add_orphan(reader, key, since);
+            self.add_orphan(reader, key, since, None);
+        }
+    }
+
+    /// Changes the assignments of a client's group with `rebalance`. A member that loses a partition
+    /// with unread records keeps waiting for the group, so that the rebalance ends no outage.
+    pub(super) fn reassign(&mut self, client: usize, rebalance: impl FnOnce(&mut Self)) {
+        let Some(reader) = self.group_reader_of(client) else { return rebalance(self) };
+        let mut backlogs = Vec::new();
+        for (index, member) in self.members_of(reader) {
+            backlogs.extend(member.backlogs(self.now).into_iter().map(|(key, _)| (index, key)));
+        }
+        rebalance(self);
+        for (member, key) in backlogs {
+            if !self.clients[member].reads(key) {
+                self.add_orphan(reader, key, self.now, Some(member));
+            }
         }
     }
 
@@ -63,12 +79,19 @@ impl KafkaState {
         self.clients[to].membership.orphans.extend(orphans);
     }
 
-    fn add_orphan(&mut self, reader: usize, key: PartitionKey, from: Instant) {
+    fn add_orphan(
+        &mut self,
+        reader: usize,
+        key: PartitionKey,
+        from: Instant,
+        holder: Option<usize>,
+    ) {
         if self.members_of(reader).any(|(_, member)| member.membership.orphans.contains_key(&key)) {
             return;
         }
         let first = self.members_of(reader).next().map(|(index, _)| index);
-        let holder = self.running_member(reader, None).or(first).expect("a group has a member");
+        let holder =
+            holder.or(self.running_member(reader, None)).or(first).expect("a group has a member");
         let wait = Wait {
             partition: Some(key.index()),
             symptom: Symptom::NoMemberReads,

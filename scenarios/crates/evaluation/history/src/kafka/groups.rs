@@ -228,10 +228,12 @@ impl KafkaState {
             KafkaClientEvent::PartitionsAssigned { group, generation, partitions } => {
                 let partitions: Vec<_> =
                     partitions.iter().map(|partition| self.key_or_insert(partition)).collect();
-                self.clients[index].assigned(&partitions, *generation, now);
-                for member in self.members_with(index) {
-                    member.assigned_to_other(&partitions, *generation, now);
-                }
+                self.reassign(index, |kafka| {
+                    kafka.clients[index].assigned(&partitions, *generation, now);
+                    for member in kafka.members_with(index) {
+                        member.assigned_to_other(&partitions, *generation, now);
+                    }
+                });
                 self.groups.joined(client, group);
                 let group = group.clone();
                 let generation = *generation;
@@ -240,7 +242,7 @@ impl KafkaState {
             KafkaClientEvent::PartitionsRevoked { partitions, .. } => {
                 let partitions: Vec<_> =
                     partitions.iter().map(|partition| self.key_or_insert(partition)).collect();
-                self.clients[index].revoked(&partitions, now);
+                self.reassign(index, |kafka| kafka.clients[index].revoked(&partitions, now));
                 self.changes.push(StateChange::Revoked { client, partitions });
             }
             KafkaClientEvent::PollTimerExpired { .. } => {

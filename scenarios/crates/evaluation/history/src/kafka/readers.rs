@@ -151,7 +151,7 @@ pub(super) struct OffsetRanges(pub Vec<Range<Offset>>);
 
 impl OffsetRanges {
     #[inline]
-    fn insert(&mut self, mut new: Range<Offset>) {
+    pub fn insert(&mut self, mut new: Range<Offset>) {
         // Fast path: a reader usually continues where it stopped.
         if let Some(last) = self.0.last_mut().filter(|last| last.end == new.start) {
             last.end = new.end;

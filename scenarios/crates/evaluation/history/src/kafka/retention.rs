@@ -4,11 +4,12 @@ use std::ops::Range;
 
 use kafka_wire::id::Offset;
 use kafka_wire::topic_names;
-use machine::{Duration, Instant};
+use machine::{Duration, Instant, SortedMap};
 
 use super::batches::{AckLevel, BatchInfo};
+use super::readers::OffsetRanges;
 use super::retention_log::AppendGroup;
-use super::{KafkaState, PartitionKey, Reader, ReplicaKey};
+use super::{KafkaState, PartitionKey, ReplicaKey};
 
 /// Appends within this interval are treated as one.
 pub const APPEND_GROUPING: Duration = Duration::from_secs(1);
@@ -112,10 +113,14 @@ impl KafkaState {
             .filter(|(_, records)| *records > 0)
     }
 
-    /// The records that retention deleted before `reader` had read them, even before it started.
-    pub fn expired_unread(&self, reader: &Reader) -> u64 {
+    /// The records that retention deleted before some reader had read them, even before it started.
+    pub fn expired_unread(&self) -> u64 {
         let mut records = 0;
-        for key in self.partitions_of(reader) {
+        let mut counted: SortedMap<PartitionKey, OffsetRanges> = SortedMap::new();
+        let partitions = self.readers.iter().flat_map(|reader| {
+            self.partitions_of(reader).into_iter().map(move |key| (reader, key))
+        });
+        for (reader, key) in partitions {
             let read = reader.partition(key);
             // Such a reader does not want the records from before its start.
             let wanted_from = match read {
@@ -128,7 +133,11 @@ impl KafkaState {
                 let unread = read
                     .map_or_else(|| vec![wanted.clone()], |read| read.passed.gaps(wanted.clone()));
                 for offsets in unread.into_iter().filter(|offsets| !offsets.is_empty()) {
-                    records += self.committed_records(reader, key, offsets);
+                    let counted = counted.entry(key).or_default();
+                    for new in counted.gaps(offsets.clone()) {
+                        records += self.committed_records(reader, key, new);
+                    }
+                    counted.insert(offsets);
                 }
             }
         }

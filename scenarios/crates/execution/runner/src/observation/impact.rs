@@ -229,7 +229,7 @@ pub(crate) fn of(
     let mut impact = Impact::default();
     impact.outages = outages;
     impact.lost = losses(kafka);
-    impact.expired_unread = kafka.readers.iter().map(|reader| kafka.expired_unread(reader)).sum();
+    impact.expired_unread = kafka.expired_unread();
 
     for (_, partition) in kafka.active_partitions() {
         if impact.data_losses().any(|loss| *loss.topic == *partition.name.topic) {

@@ -186,6 +186,13 @@ impl<'j> Comparison<'j> {
         if !self.has_effect && self.batch.runs() > 0 {
             notes.push("The fix changed no event of any run.".to_owned());
         }
+        if self.failing_seed.is_none() && self.batch.runs() > 0 {
+            notes.push("The original passed on these seeds.".to_owned());
+        }
+        let dropped = self.table.expectations_only_in(BEFORE, AFTER);
+        if !dropped.is_empty() {
+            notes.push(format!("The fixed version no longer expects: {}.", dropped.join("; ")));
+        }
         for note in notes {
             terminal::print(&style.wrap_after("", &note));
         }

@@ -106,3 +106,12 @@ fn the_html_report_has_both_versions() {
     let html = std::fs::read_to_string(&page).expect("the report was written");
     assert_has(&html, &["<title>a · Failed", "acks=all: PASS"]);
 }
+
+#[test]
+fn a_fix_that_drops_an_expectation_says_so() {
+    let (_directory, file) =
+        scenario(&ACKS_ONE.replace("no-data-loss = true", "max-outage = '1s'"));
+    let (_directory, edited) = scenario(ACKS_ONE);
+    let output = rehearsal(&["run", &file, "--seed", "1", "--try", &edited, "acks=all"]);
+    assert_has(&output.out, &["The fixed version no longer expects: max-outage 1s."]);
+}
