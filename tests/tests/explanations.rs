@@ -340,7 +340,11 @@ fn a_blocked_rolling_restart_says_what_it_waits_for() {
 fn more_voters_do_not_escape_a_fault_that_hits_all_voters() {
     let steps = "{ at = '0s', do = 'fail-dns', from = 'brokers', to = 'brokers' }";
     let report = report(65, "controllers = 3\ncombined = true", &[], steps);
-    assert_mentions(&report, &["unknown host", "0 of 3 voters at 60 s"], &["5 controllers"]);
+    assert_mentions(
+        &report,
+        &["unknown host", "3 of 3 voters up from 0 s to 60 s"],
+        &["5 controllers"],
+    );
 }
 
 #[test]
@@ -435,4 +439,94 @@ fn a_step_without_effect_does_not_hide_the_cause() {
         format!("{{ at = '10s', {hold}, for = '5s' }}, {{ at = '11s', {hold}, for = '9s' }}");
     let report = report(30, KRAFT, &[PRODUCER], &steps);
     assert_mentions(&report, &["removing one step is not enough"], &["does not prevent"]);
+}
+
+#[test]
+fn a_chain_leads_from_a_stuck_group_to_the_setting() {
+    let cluster = "zookeeper = 1\nbrokers = 3\nkafka-version = '2.8'\n\
+        kafka-config = { 'min.insync.replicas' = 2, 'offsets.topic.replication.factor' = 1 }\n\
+        topics = [{ name = 't', replication-factor = 3 }]";
+    let member = ("c", "consume = { topic = 't', group-id = 'g' }");
+    let expected = [
+        "group g had no working coordinator,",
+        "had 1 in-sync replica and min.insync.replicas is 2",
+        "because it has only 1 replica: offsets.topic.replication.factor is 1",
+    ];
+    assert_mentions(&report(25, cluster, &[PRODUCER, member], ""), &expected, &["member joins"]);
+}
+
+#[test]
+fn a_chain_names_the_timeout_that_delays_a_failover_and_the_error_that_lasted() {
+    let report = report(30, KRAFT, &[PRODUCER], "{ at = '12s', do = 'kill', nodes = 'kafka-1' }");
+    let expected = [
+        "kafka-1 was down and no other broker led t-0,",
+        "because the session of kafka-1 had not expired: broker.session.timeout.ms is 9000",
+        "(connection refused)",
+    ];
+    assert_mentions(&report, &expected, &["NOT_LEADER"]);
+}
+
+#[test]
+fn a_change_is_combined_with_the_setting_that_it_reveals() {
+    let cluster = "zookeeper = 1\nbrokers = 1\nkafka-version = '2.8'\ntopics = [{ name = 't' }]";
+    let producer = ("p", "produce = { topic = 't', rate = '2/s', transactional = true }");
+    let expected = [
+        "because the cluster had 1 live broker and transaction.state.log.replication.factor is 3",
+        "factor=1 instead of 3, together with transaction.state.log.min.isr=1 instead of 2: no outage",
+    ];
+    assert_mentions(&report(30, cluster, &[producer], ""), &expected, &[]);
+}
+
+#[test]
+fn voters_with_their_own_list_are_not_said_to_have_no_vote() {
+    let cluster = "controllers = 1\ncombined = true\nkafka-version = '3.9'\nadd-voters = 2";
+    let steps = "{ at = '15s', do = 'start', nodes = 'controller-2, controller-3' }, \
+                 { at = '40s', do = 'kill', nodes = 'kafka-1' }";
+    let report = report(50, cluster, &[], steps);
+    assert_mentions(
+        &report,
+        &["had a different voter list", "a majority of their own"],
+        &["no vote"],
+    );
+}
+
+#[test]
+#[ignore = "full suite"]
+fn a_leaderless_period_is_described_by_its_longest_phase() {
+    let big = ("big", "start = '5s'\nwrite = { path = '/big', bytes = 900000, every = '1h' }");
+    let small = ("app", "write = { path = '/small', every = '50ms' }");
+    let steps = "{ at = '3s', do = 'stop', nodes = 'zk-1' }, \
+                 { at = '39s', do = 'start', nodes = 'zk-1' }, \
+                 { at = '39s', do = 'service-time', nodes = 'zk-1', per-byte-nanos = 16000 }, \
+                 { at = '40s', do = 'kill', nodes = 'zk.leader' }";
+    let cluster = "zookeeper = 3\nzookeeper-config = { initLimit = 5 }";
+    let report = report(150, cluster, &[big, small], steps);
+    assert_mentions(&report, &["with 2 of 3 voters up", "initLimit=20"], &["down to 1 of 3"]);
+}
+
+#[test]
+#[ignore = "full suite"]
+fn the_outage_that_fails_the_run_gets_the_mitigation() {
+    let cluster = format!(
+        "{KRAFT}\nkafka-config = {{ 'offsets.topic.replication.factor' = 1 }}\n\
+         [expect]\nmax-outage = '30s'"
+    );
+    let member = ("c", "consume = { topic = 't', group-id = 'g' }");
+    let steps = "{ at = '12s', do = 'kill', nodes = 'coordinator(g)', for = '45s' }, \
+                 { at = '80s', do = 'pause', nodes = 'leader(t-0)', for = '28s' }";
+    let report = report(120, &cluster, &[PRODUCER, member], steps);
+    let (_, mitigations) = report.split_once("\nMitigation").expect("there are mitigations");
+    let first = mitigations.lines().nth(1).expect("the section has a row");
+    assert!(first.contains("offsets.topic.replication.factor=3"), "{report}");
+}
+
+#[test]
+fn a_majority_that_is_lost_for_good_has_a_repair() {
+    let cluster = "controllers = 3\nbrokers = 1\nvoters = 'dynamic'";
+    let step = "{ at = '10s', do = 'wipe', nodes = 'controller.followers' }";
+    assert_mentions(
+        &report(40, cluster, &[], step),
+        &["force-standalone on a surviving controller: leaderless"],
+        &[],
+    );
 }

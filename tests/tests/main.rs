@@ -4,6 +4,7 @@
 mod applications;
 mod bystanders;
 mod ci_tiers;
+mod conditions;
 mod data_and_limits;
 mod determinism;
 mod expectation_oracle;

@@ -1,5 +1,6 @@
 //! States what the diagnoses of a run observed and tested. It adds no reasoning of its own.
 
+use report::condition::{Condition, Phase};
 use report::diagnosis::{
     Amount, Cause, Diagnosis, Effect, Experiment, Harm, ObservedEvent, Subject,
 };
@@ -7,13 +8,13 @@ use report::incident::IncidentKind;
 use report::run::Run;
 use report::style::{first_names, pluralize};
 
-use crate::rows::{Row, length_text};
+use crate::rows::{Row, from_to, length_text};
 
 pub(crate) const CAUSE: &str = "Cause";
 pub(crate) const MITIGATION: &str = "Mitigation (verified by re-running)";
 
-/// The causing steps and the observed events, in chronological order. At most `limit` of each are
-/// listed.
+/// The chains of conditions, and then the causing steps and the observed events in chronological
+/// order. At most `limit` steps and events are listed. Without a limit, so are all phases.
 pub fn cause_rows(run: &Run, diagnoses: &[Diagnosis], limit: usize) -> Vec<Row> {
     let mut steps = causing_steps(diagnoses);
     let omitted = steps.split_off(steps.len().min(limit)).len();
@@ -27,13 +28,41 @@ pub fn cause_rows(run: &Run, diagnoses: &[Diagnosis], limit: usize) -> Vec<Row> 
     }
     timed.sort_by_key(|(at, _)| *at);
 
-    let mut rows: Vec<Row> = timed.into_iter().map(|(at, text)| Row::at(at, text)).collect();
+    let mut rows = chain_rows(run, diagnoses, limit == usize::MAX);
+    rows.extend(timed.into_iter().map(|(at, text)| Row::at(at, text)));
     if omitted > 0 {
         let steps = pluralize(omitted as u64, "more step", "more steps");
         rows.push(Row::new("", format!("and {steps} (--verbose)")));
     }
     let conclusions = diagnoses.iter().filter_map(|diagnosis| conclusion(diagnosis, run));
     rows.extend(conclusions.map(|text| Row::new("", text)));
+    rows
+}
+
+/// The longest phase of each diagnosis, or all of them.
+fn chain_rows(run: &Run, diagnoses: &[Diagnosis], has_all_phases: bool) -> Vec<Row> {
+    let mut shown: Vec<&Phase> = Vec::new();
+    for diagnosis in diagnoses {
+        let longest = diagnosis.longest_phase(run);
+        for phase in diagnosis.phases.iter().filter(|it| has_all_phases || Some(*it) == longest) {
+            let is_repeated = shown
+                .iter()
+                .any(|other| other.chain == phase.chain && other.period.overlaps(phase.period));
+            if !is_repeated {
+                shown.push(phase);
+            }
+        }
+    }
+
+    let mut rows = Vec::new();
+    for Phase { period, chain, .. } in shown {
+        for (index, condition) in chain.iter().enumerate() {
+            let lead =
+                if index == 0 { format!("{},", from_to(*period)) } else { "because".to_owned() };
+            let comma = if index + 1 < chain.len() { "," } else { "" };
+            rows.push(Row::new("", format!("{lead} {condition}{comma}")));
+        }
+    }
     rows
 }
 
@@ -61,7 +90,9 @@ fn select_events<'d>(
         .iter()
         .filter(|diagnosis| matches!(diagnosis.subject, Subject::Incident(IncidentKind::Stall, _)))
         .filter_map(|diagnosis| diagnosis.events.first());
-    let all_events = diagnoses.iter().flat_map(|diagnosis| &diagnosis.events);
+    let unexplained =
+        diagnoses.iter().filter(|diagnosis| !is_in_a_chain(diagnosis, diagnoses, run));
+    let all_events = unexplained.flat_map(|diagnosis| &diagnosis.events);
 
     let mut events = Vec::new();
     for event in stall_events.chain(all_events) {
@@ -78,6 +109,16 @@ fn select_events<'d>(
         }
     }
     events
+}
+
+/// Whether a diagnosis is about a lost quorum that another's chain explains.
+fn is_in_a_chain(diagnosis: &Diagnosis, all: &[Diagnosis], run: &Run) -> bool {
+    matches!(diagnosis.subject, Subject::Incident(IncidentKind::QuorumOutage, _))
+        && all.iter().filter_map(|other| other.longest_phase(run)).any(|phase| {
+            phase.has_root()
+                && phase.period.overlaps(diagnosis.subject.period(run))
+                && phase.chain.iter().any(|link| matches!(link, Condition::NoQuorum { .. }))
+        })
 }
 
 /// A step, and what the re-run without it showed.

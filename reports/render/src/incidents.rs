@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use report::impact::{
     CommitOutage, ExpiredSession, Impact, LockHandover, NodeFailure, PartitionOutage,
-    PartitionState, QuorumKind, QuorumOutage, Stall, StallKind,
+    PartitionState, QuorumKind, QuorumOutage, QuorumPhase, Stall, StallKind,
 };
 use report::incident::{Incident, IncidentKind};
 use report::run::{Outage, Run, Symptom, Work};
@@ -12,7 +12,7 @@ use report::style::{first_names, format_length, pluralize};
 use report::subject::NOTABLE;
 use report::time::Period;
 
-use crate::rows::{how_long, length_text};
+use crate::rows::{from_to, how_long, length_text};
 
 /// Similar incidents that start within this time of each other are reported as one.
 pub(crate) const SIMULTANEOUS: Duration = Duration::from_secs(5);
@@ -34,7 +34,7 @@ pub(crate) fn sentence(incident: &Incident<'_>, run: &Run) -> String {
     let Incident { kind, index, period, .. } = *incident;
     let when = match period.to {
         Some(_) => how_long(period),
-        None => format!("from {} to the end", format_length(period.from)),
+        None => from_to(period),
     };
 
     match kind {
@@ -205,7 +205,7 @@ fn are_similar_outages(first: &Outage, later: &Outage) -> bool {
 }
 
 fn quorum_sentence(outage: &QuorumOutage, when: &str, run: &Run) -> String {
-    let problem = match (outage.kind, outage.voters.could_elect) {
+    let problem = match (outage.kind, outage.longest_phase.voters.has_majority()) {
         (QuorumKind::ZooKeeper, false) => "ZooKeeper had no quorum",
         (QuorumKind::ZooKeeper, true) => "The ZooKeeper quorum had no leader",
         (QuorumKind::KRaft, false) => "The controllers had no quorum",
@@ -361,30 +361,42 @@ fn how_long_at_most(periods: impl Iterator<Item = Period>) -> String {
     format!("for {}{longest}", if is_uniform { "" } else { "up to " })
 }
 
-/// States how many voters were left, and what could not be done meanwhile.
+/// States how many voters were left in the longest phase, and what could not be done meanwhile.
 pub fn quorum_outage(outage: &QuorumOutage) -> String {
-    let QuorumOutage { kind, period, voters, worst_at, serves_kafka } = outage;
+    let QuorumOutage { kind, period, serves_kafka, longest_phase, .. } = outage;
+    let QuorumPhase { period: part, voters } = longest_phase;
     let (length, all) = (how_long(*period), voters.configured);
-    if voters.could_elect {
+    // The other phases need no mention if they were brief, and the voters were no worse off.
+    let margin = if *voters == outage.voters { SIMULTANEOUS } else { NOTABLE / 4 };
+    let is_most = part.from < period.from + margin
+        && part.to.is_none_or(|to| period.to.is_some_and(|end| end < to + margin));
+    let when = if is_most { String::new() } else { format!(" {}", from_to(*part)) };
+    let other_voters = match &voters.other_voters[..] {
+        [] => String::new(),
+        nodes => {
+            let majority =
+                if voters.has_other_majority { ", and formed a majority of their own" } else { "" };
+            format!(" ({} had a different voter list{majority})", first_names(nodes, NAMES_MAX))
+        }
+    };
+
+    if voters.has_majority() {
         let quorum = match kind {
             QuorumKind::ZooKeeper => "ZooKeeper had no leader",
             QuorumKind::KRaft => "the controller quorum had no established leader",
         };
-        return match voters.up {
-            _ if all == 1 => format!("{quorum} {length}, although its only voter was running"),
-            up if up < all => format!("{quorum} {length}, with at least {up} of {all} voters up"),
-            up => format!("{quorum} {length}, with {up} of {all} voters up"),
+        let state = match voters.up {
+            1 if all == 1 => "although its only voter was running".to_owned(),
+            up => format!("with {up} of {all} voters up"),
         };
+        return format!("{quorum} {length}, {state}{when}{other_voters}");
     }
 
-    let mut left = if voters.connected < voters.up {
+    let left = if voters.connected < voters.up {
         format!("down to {} of {all} connected voters", voters.connected)
     } else {
         format!("down to {} of {all} voters", voters.up)
     };
-    if *worst_at >= period.from + SIMULTANEOUS {
-        left += &format!(" at {}", format_length(*worst_at));
-    }
     let needed = match voters.needed {
         Some(needed) => format!("{needed} needed"),
         None => "too few for the groups in zoo.cfg".to_owned(),
@@ -392,10 +404,10 @@ pub fn quorum_outage(outage: &QuorumOutage) -> String {
     let blocked =
         if *serves_kafka { "no leader or topic could change" } else { "no write was possible" };
     let others = match &voters.non_voters[..] {
-        [] => String::new(),
-        nodes => format!(" ({} ran, but had no vote)", first_names(nodes, NAMES_MAX)),
+        [] => other_voters,
+        nodes => format!(" ({} ran, but had no vote){other_voters}", first_names(nodes, NAMES_MAX)),
     };
-    format!("no quorum {length}: {left}{others}, {needed}; {blocked}")
+    format!("no quorum {length}: {left}{when}{others}, {needed}; {blocked}")
 }
 
 /// Whether a slow period tells the reader more than its outages do.
@@ -448,7 +460,7 @@ fn client_outage(outages: &[&Outage], length: &str) -> String {
         Symptom::Fails => format!("had failed writes{place}"),
         Symptom::SendBlocks => "blocked in send()".to_owned(),
         Symptom::NotInGroup => "waited for an assignment".to_owned(),
-        Symptom::NoMemberReads if absent.is_empty() => format!("had no reader{place}"),
+        Symptom::NoMemberReads if absent.is_empty() => format!("read nothing{place}"),
         Symptom::NoMemberReads => {
             format!("had no reader{place}, after {absent} had stopped or paused,")
         }

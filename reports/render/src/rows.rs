@@ -43,6 +43,12 @@ pub(crate) fn how_long(period: Period) -> String {
     }
 }
 
+/// `from 16 s to 23 s` or `from 16 s to the end`.
+pub(crate) fn from_to(period: Period) -> String {
+    let to = period.to.map_or_else(|| "the end".to_owned(), format_length);
+    format!("from {} to {to}", format_length(period.from))
+}
+
 /// Like [`format_length`], but a length that is not zero is never rounded to zero.
 pub(crate) fn length_text(length: Duration) -> String {
     if length.is_zero() || length >= Duration::from_millis(50) {

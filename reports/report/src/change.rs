@@ -28,6 +28,11 @@ pub enum Change {
         /// Where the original value was set, if that is known.
         origin: Option<Origin>,
     },
+    /// Changes that help only together.
+    Together {
+        /// Each change after the first removes an obstacle that the earlier ones reveal.
+        changes: Vec<Change>,
+    },
     /// Removing a setting from the `server.properties` of all brokers and controllers.
     Default {
         /// The name of the setting.
@@ -40,6 +45,8 @@ pub enum Change {
         /// The id of the step.
         step: String,
     },
+    /// Soon after the controllers lose their majority, a survivor is made the only voter.
+    ForceStandalone,
     /// Brokers that share a `broker.id` get different ones.
     BrokerIds,
     /// Every `zookeeper.connect` has its chroot only once, after the last server.
@@ -119,11 +126,13 @@ impl Change {
     pub fn name(&self) -> &str {
         match self {
             Self::Setting { name, .. } => name,
+            Self::Together { changes } => changes.last().map_or("", Self::name),
             Self::Voters { .. } => "the number of voters",
             Self::ServerList => "the server list",
             Self::ServerIds => "myid",
             Self::Default { name, .. } => name,
             Self::RollWaits { .. } => "waiting between restarts",
+            Self::ForceStandalone => "force-standalone",
             Self::BrokerIds => "broker.id",
             Self::Chroot => "the chroot",
             Self::VoterList => "controller.quorum.voters",
@@ -149,15 +158,11 @@ impl fmt::Display for Change {
                     (SettingScope::ZooKeeperClient, _) => f.write_str(" for ZooKeeper clients")?,
                     _ => {}
                 }
-                write!(f, " instead of {from}")?;
-                match origin {
-                    Some(
-                        origin @ (Origin::File(_) | Origin::Observed(_) | Origin::Image { .. }),
-                    ) => {
-                        write!(f, " ({})", origin.short())
-                    }
-                    _ => Ok(()),
-                }
+                write!(f, " instead of {from}{}", Origin::suffix(origin.as_ref()))
+            }
+            Self::Together { changes } => {
+                let changes = Vec::from_iter(changes.iter().map(ToString::to_string));
+                f.write_str(&changes.join(", together with "))
             }
             Self::Voters { quorum, from, to } => {
                 write!(f, "{to} {} instead of {from}", quorum.voters())
@@ -176,6 +181,7 @@ impl fmt::Display for Change {
             Self::RollWaits { step } => {
                 write!(f, "continuing `{step}` only when the restarted node is in sync")
             }
+            Self::ForceStandalone => f.write_str("force-standalone on a surviving controller"),
             Self::BrokerIds => f.write_str("a different broker.id for each broker"),
             Self::Chroot => f.write_str("the chroot only once, at the end of zookeeper.connect"),
             Self::SeparateVoters { nodes } => {

@@ -1,12 +1,14 @@
-//! The explanation of a violation or a part of the impact. It holds only evidence: events that
-//! nodes reported, and the results of re-runs with one change. Times are seconds in JSON.
+//! The explanation of a violation or a part of the impact. It holds only evidence: the state of the
+//! cluster, events that nodes reported, and the results of re-runs. Times are seconds in JSON.
 
 use std::time::Duration;
 
 use serde::Serialize;
 
 use crate::change::Change;
+use crate::condition::Phase;
 use crate::impact::NodeFailure;
+use crate::run::Run;
 pub use crate::subject::{Amount, Subject};
 use crate::time::seconds;
 
@@ -20,7 +22,10 @@ pub struct Diagnosis {
     pub amount: Amount,
     /// Tested: what happens without each step.
     pub cause: Cause,
-    /// Observed: the few events that show best what happened, in order.
+    /// Observed: why a client could not proceed, in each part of its outage, in order.
+    pub phases: Vec<Phase>,
+    /// Observed: the few events that show best what happened, in order. Empty if the phases explain
+    /// the subject.
     pub events: Vec<ObservedEvent>,
     /// Observed: a longer chain of events, as indices into the timeline.
     #[serde(skip)]
@@ -30,7 +35,7 @@ pub struct Diagnosis {
 }
 
 /// The result of re-running the scenario with steps removed. Steps are indices into
-/// [`Run::steps`](crate::run::Run::steps).
+/// [`Run::steps`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -49,7 +54,7 @@ pub enum Cause {
 /// A step without which the subject is smaller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct CausingStep {
-    /// An index into [`Run::steps`](crate::run::Run::steps).
+    /// An index into [`Run::steps`].
     pub step: usize,
     /// The size of the subject without the step.
     pub left: Amount,
@@ -128,10 +133,19 @@ impl Diagnosis {
             subject,
             amount,
             cause,
+            phases: Vec::new(),
             events: Vec::new(),
             chain: Vec::new(),
             experiments: Vec::new(),
         }
+    }
+
+    /// The longest phase, unless it is less than a quarter of the subject and so does not describe
+    /// it.
+    pub fn longest_phase(&self, run: &Run) -> Option<&Phase> {
+        let length = |phase: &&Phase| phase.period.length(run.end());
+        let longest = self.phases.iter().rev().max_by_key(length);
+        longest.filter(|phase| 4 * length(phase) >= self.subject.period(run).length(run.end()))
     }
 
     /// The indices of the causing steps, with the most direct cause first.

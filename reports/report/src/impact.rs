@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::condition::Phase;
 use crate::outage::Outage;
 pub use crate::outage::{ClientWaits, Wait};
 use crate::style::first_names;
@@ -267,6 +268,19 @@ pub struct QuorumOutage {
     pub worst_at: Duration,
     /// Whether the quorum held the metadata of a Kafka cluster.
     pub serves_kafka: bool,
+    /// The longest part of the period in which the state of the voters did not change.
+    pub longest_phase: QuorumPhase,
+}
+
+/// A part of a [`QuorumOutage`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct QuorumPhase {
+    /// When the voters were in this state.
+    #[serde(flatten)]
+    pub period: Period,
+    /// The state of the voters.
+    #[serde(flatten)]
+    pub voters: VoterCounts,
 }
 
 /// How many voters could take part in a quorum at one moment.
@@ -286,6 +300,17 @@ pub struct VoterCounts {
     pub connected: usize,
     /// Whether any such set was a quorum.
     pub could_elect: bool,
+    /// The running nodes that are not among `nodes`, but are voters according to their own lists.
+    pub other_voters: Vec<String>,
+    /// Whether those nodes were a majority of such a list.
+    pub has_other_majority: bool,
+}
+
+impl VoterCounts {
+    /// Whether enough voters of any node's list were up to elect a leader.
+    pub fn has_majority(&self) -> bool {
+        self.could_elect || self.has_other_majority
+    }
 }
 
 /// Exits of one node with the same error, which no step asked for.
@@ -331,6 +356,12 @@ pub struct CommitOutage {
     /// Whether an entry of `outage` allows it.
     #[serde(skip)]
     pub is_expected: bool,
+    /// Whether it fails the run.
+    #[serde(skip)]
+    pub is_rejected: bool,
+    /// See [`Outage::phases`].
+    #[serde(skip)]
+    pub phases: Vec<Phase>,
 }
 
 impl CommitOutage {

@@ -179,8 +179,8 @@ impl Impact {
         match kind {
             IncidentKind::QuorumOutage => {
                 let outage = &self.quorum_outages[index];
-                let noun =
-                    if outage.voters.could_elect { "leaderless period" } else { "quorum loss" };
+                let has_majority = outage.longest_phase.voters.has_majority();
+                let noun = if has_majority { "leaderless period" } else { "quorum loss" };
                 let quorum = match outage.kind {
                     QuorumKind::ZooKeeper => "ZooKeeper quorum",
                     QuorumKind::KRaft => "KRaft quorum",

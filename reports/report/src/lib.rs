@@ -17,6 +17,8 @@ pub mod batch;
 #[warn(missing_docs)]
 pub mod change;
 #[warn(missing_docs)]
+pub mod condition;
+#[warn(missing_docs)]
 pub mod diagnosis;
 pub mod diagnostic_code;
 #[warn(missing_docs)]

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::condition::Phase;
 use crate::impact::QuorumOutage;
 use crate::incident::{Incident, IncidentKind, IncidentSubject, moment};
 use crate::rule::Rule;
@@ -89,6 +90,24 @@ impl Subject {
         Some(run.impact.incident(kind, index))
     }
 
+    /// The phases of a client's outage, slow period or commit outage.
+    pub fn phases(self, run: &Run) -> &[Phase] {
+        match self {
+            Self::Incident(kind @ (IncidentKind::Outage | IncidentKind::Slowness), index) => {
+                &run.impact.client_period(kind, index).phases
+            }
+            Self::Incident(IncidentKind::CommitOutage, index) => {
+                &run.impact.commit_outages[index].phases
+            }
+            _ => &[],
+        }
+    }
+
+    /// This subject of `run` in `other`: the longest incident like it, at whatever time.
+    pub fn counterpart(self, run: &Run, other: &Run) -> Option<Self> {
+        other.longest(run.impact.recurrences(&self.incident(run)?, &other.impact))
+    }
+
     /// When the subject occurs in `run`. Totals, such as the lost records, cover the whole run.
     pub fn period(self, run: &Run) -> Period {
         match self {
@@ -172,21 +191,37 @@ impl Run {
         let handover = self.longest(impact.incidents_of(IncidentKind::LockHandover));
         let commits = self.longest(impact.incidents_of(IncidentKind::CommitOutage));
         let outage = self.leading_outage().filter(|index| !self.is_minor(&impact.outages[*index]));
+        let rejected_outage = outage.filter(|index| impact.outages[*index].is_rejected);
+        let rejected_commits = self.longest(
+            impact
+                .incidents_of(IncidentKind::CommitOutage)
+                .filter(|outage| impact.commit_outages[outage.index].is_rejected),
+        );
+        let as_subject = |index| Subject::Incident(IncidentKind::Outage, index);
+        // What fails the run is explained first.
+        let rejected = rejected_outage.map(as_subject).or(rejected_commits);
         let known_issue =
             self.accepted.iter().position(|violation| violation.kind.known().is_some());
 
         let worst = [
-            self.leading_violation().or(known_issue.map(Subject::KnownIssue)),
+            self.leading_violation(),
+            rejected,
+            known_issue.map(Subject::KnownIssue).filter(|_| self.leading_violation().is_none()),
             self.if_present(Subject::LostRecords),
             self.if_present(Subject::SeparateEnsembles),
             shared_lock,
             self.if_present(Subject::SkippedRecords),
-            outage.map(|index| Subject::Incident(IncidentKind::Outage, index)),
+            outage.filter(|_| rejected_outage.is_none()).map(as_subject),
             self.longest(quorum),
             self.first(IncidentKind::NodeFailure),
             self.if_present(Subject::DuplicatedRecords),
+            self.if_present(Subject::RedeliveredRecords)
+                .filter(|_| self.readers.iter().any(|reader| reader.offsets_expired)),
             handover.filter(|_| shared_lock.is_none()),
-            commits.filter(|subject| self.outlasts_client_outages(subject.period(self))),
+            commits.filter(|subject| {
+                (rejected_outage.is_some() || rejected.is_none())
+                    && self.outlasts_client_outages(subject.period(self))
+            }),
         ];
         let mut subjects = Vec::from_iter(worst.into_iter().flatten());
 

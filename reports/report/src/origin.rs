@@ -61,6 +61,16 @@ impl Origin {
         }
     }
 
+    /// ` (docker-compose.yml:14)` if the user can look the setting up there, or else nothing.
+    pub(crate) fn suffix(origin: Option<&Self>) -> String {
+        match origin {
+            Some(origin @ (Self::File(_) | Self::Observed(_) | Self::Image { .. })) => {
+                format!(" ({})", origin.short())
+            }
+            _ => String::new(),
+        }
+    }
+
     /// Formats the origin, with long paths shortened to the file name.
     pub fn short(&self) -> String {
         const PATH_BYTES_MAX: usize = 40;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use locales::{Phrase, phrase};
 use serde::Serialize;
 
+use crate::condition::Phase;
 use crate::time::{Period, optional_seconds, seconds};
 
 /// A period in which a client had work and made no progress, in a partition or at all. The same
@@ -43,8 +44,11 @@ pub struct Outage {
     pub work: Work,
     /// The symptom that the client observed.
     pub symptom: Symptom,
-    /// The distinct errors that the client reported during the outage, in order.
+    /// The errors that the client mostly saw during the outage, the longest-lasting first.
     pub errors: Vec<String>,
+    /// The parts of the outage whose cause the state of the cluster shows, in order.
+    #[serde(skip)]
+    pub phases: Vec<Phase>,
     /// The client's topic, if it has one.
     pub topic: Option<String>,
     /// The partitions that the client waited for (`orders-0`), most recent first.
@@ -84,6 +88,7 @@ impl Outage {
             longest_wait: None,
             slow_period: None,
             errors: Vec::new(),
+            phases: Vec::new(),
             from,
             to: None,
             work,

@@ -109,7 +109,7 @@ pub fn evaluate(
                 && other.period().overlaps(outage.period)
         });
         if !outage.is_expected && !is_reported {
-            list.reject(&outage.operation(), "Commit", outage.period);
+            outage.is_rejected = list.reject(&outage.operation(), "Commit", outage.period);
         }
     }
 
@@ -225,6 +225,9 @@ pub fn evaluate_limit(
     let Some(limit) = expect.outage_max else { return };
     for outage in &mut impact.outages {
         outage.is_rejected |= length(outage.period(), end) > limit;
+    }
+    for outage in &mut impact.commit_outages {
+        outage.is_rejected |= length(outage.period, end) > limit;
     }
 
     let operations = impact.unavailable_operations();

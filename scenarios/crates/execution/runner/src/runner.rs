@@ -449,6 +449,7 @@ impl<'w> Runner<'w> {
                 if deployment.guests.contains(&node) {
                     continue;
                 }
+                self.service.cannot_connect(node, reason, now);
                 let entry =
                     timeline_entries::of_connect_failure(now, node, &address, reason, deployment);
                 self.recorder.log_connect_failure(entry, log, deployment);

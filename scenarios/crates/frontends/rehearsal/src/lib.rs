@@ -99,6 +99,8 @@ pub mod results {
     pub use report::application::{ApplicationReport, CallSite, ClientProfile, OutputLine};
     pub use report::change::{Change, SettingScope};
     #[doc(inline)]
+    pub use report::condition::{Absence, AbsentNode, Condition, NamedSetting, Phase};
+    #[doc(inline)]
     pub use report::diagnosis::{
         Amount, Cause, CausingStep, Diagnosis, Effect, Experiment, Harm, ObservedEvent, Subject,
     };

@@ -26,11 +26,9 @@ const SEEDS_FOR_RARE_SUBJECTS: u64 = 8;
 const CONFIRMATION_RERUNS: u64 = 2 * CONFIRMING_SEEDS + 1;
 /// A period must get shorter by 1/`SAVED_PART` of its length, and by half a second.
 const SAVED_PART: u32 = 5;
-/// The unlikely settings are not worth their re-runs for a shorter period.
-const THOROUGH_MIN: Duration = Duration::from_secs(5);
 
-/// Tries the changes that fit the subject's signs. If none helps and the search `is_thorough`, also
-/// tries the other settings. Returns the experiments with the most effective first.
+/// Tries the changes that fit the subject's chains and signs. If none helps and the search
+/// `is_thorough`, also tries pairs of them. Returns the experiments with the most effective first.
 pub(super) fn find(
     diagnosis: &Diagnosis,
     is_thorough: bool,
@@ -38,22 +36,18 @@ pub(super) fn find(
 ) -> Vec<(Experiment, Candidate)> {
     let Reruns { run, plan, cluster, .. } = *reruns;
     let signs = signs::of(diagnosis.subject, run);
-    let settings::Candidates { likely, unlikely } =
-        settings::candidates(SETTINGS, diagnosis, &signs, run, plan, cluster);
     let mut first = shapes::candidates(diagnosis, &signs, run, plan, cluster);
-    first.extend(likely);
+    first.extend(settings::candidates(SETTINGS, diagnosis, &signs, run, plan, cluster));
     let mut found = try_all(first, diagnosis, reruns);
 
     // Effects are ordered from the best. A change that harms has still reduced the subject.
     let has_helped = found.iter().any(|(experiment, _)| experiment.effect <= Effect::Harms);
     if is_thorough && !has_helped {
-        let more = match (diagnosis.subject, diagnosis.amount) {
-            // A longer timeout would only keep these from being noticed.
-            (Subject::Incident(Kind::Stall | Kind::NodeFailure, _), _) => {
+        let more = match diagnosis.subject {
+            Subject::Incident(Kind::Stall | Kind::NodeFailure, _) => {
                 settings::defaults(SETTINGS, cluster)
             }
-            (_, Amount::Seconds(length)) if length >= THOROUGH_MIN => unlikely,
-            _ => Vec::new(),
+            _ => found.iter().flat_map(|(_, first)| pairs_with(first, diagnosis, reruns)).collect(),
         };
         found.extend(try_all(more, diagnosis, reruns));
     }
@@ -61,6 +55,23 @@ pub(super) fn find(
     // The changes without effect keep their order, in which the likely ones come first.
     found.sort_by_key(|(experiment, _)| (experiment.effect, left_if_effective(experiment)));
     found
+}
+
+/// If a change to a setting in the subject's chain leads to a chain with another setting, combines
+/// it with the changes to that one.
+fn pairs_with(first: &Candidate, diagnosis: &Diagnosis, reruns: &mut Reruns<'_>) -> Vec<Candidate> {
+    let Reruns { run, plan, cluster, .. } = *reruns;
+    let named = settings::names_in(&diagnosis.phases);
+    let rerun = reruns.get(&with(first, 0)).filter(|_| named.contains(&first.change.name()));
+    let Some(rerun) = rerun else { return Vec::new() };
+    let Some(left) = diagnosis.subject.counterpart(run, &rerun) else { return Vec::new() };
+
+    let revealed = settings::names_in(left.phases(&rerun));
+    let topic = settings::topic_of(diagnosis.subject, run, plan);
+    let seconds = settings::changes(SETTINGS, topic, plan, cluster, |setting, _, _| {
+        revealed.contains(&setting.name) && !named.contains(&setting.name)
+    });
+    seconds.into_iter().map(|second| first.together_with(second)).collect()
 }
 
 /// A sort key that is the same for all experiments without effect.

@@ -2,11 +2,12 @@
 //! diagnosis re-runs the scenario with changes instead of reasoning about it:
 //!
 //! - A step is a cause if removing it prevents or reduces the subject (`causes`).
+//! - The phases of an outage come with the run. Where they leave a question, events are shown.
 //! - The events are entries of the run's timeline (`events`, `chain`).
 //! - A change is a mitigation if it reduces the subject, also with other seeds (`experiments`). The
 //!   changes come from a table of settings (`settings`) and from the cluster's shape (`shapes`).
 //!
-//! Heuristics (`signs`) only choose which events to show and which changes to try first.
+//! Heuristics (`signs`) only choose which events to show and which changes to try.
 
 mod causes;
 mod chain;
@@ -18,9 +19,11 @@ mod settings;
 mod shapes;
 mod signs;
 
+use report::condition::Phase;
 use report::diagnosis::{Diagnosis, Subject};
 use report::run::{Run, Violation};
 use report::run_data;
+use report::time::covered_time;
 use runner::{Case, RunObserver};
 
 use reruns::Reruns;
@@ -48,8 +51,18 @@ fn explain(subject: Subject, reruns: &mut Reruns<'_>) -> Diagnosis {
     let cause = causes::find(subject, reruns);
     let mut diagnosis = Diagnosis::new(subject, subject.amount_in(run, run), cause);
     diagnosis.chain = chain::of(&diagnosis, run);
-    diagnosis.events = events::of(&diagnosis, run);
+    diagnosis.phases = subject.phases(run).to_vec();
+    if !is_explained_by_phases(&diagnosis, run) {
+        diagnosis.events = events::of(&diagnosis, run);
+    }
     diagnosis
+}
+
+/// Whether the chains cover most of the subject, and the longest ends at a fault or a setting.
+fn is_explained_by_phases(diagnosis: &Diagnosis, run: &Run) -> bool {
+    let periods = diagnosis.phases.iter().map(|phase| phase.period).collect();
+    diagnosis.longest_phase(run).is_some_and(Phase::has_root)
+        && 2 * covered_time(periods, run.end()) >= diagnosis.subject.period(run).length(run.end())
 }
 
 /// Fills in [`Run::diagnoses`] for `subjects`, of which the first is searched most thoroughly. This

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use cluster::Cluster;
 use machine::SortedMap;
@@ -22,22 +23,32 @@ const RERUNS: RangeInclusive<u64> = 12..=80;
 /// The budget with an application or Apache's code, where each re-run takes seconds.
 const SLOW_RERUNS: u64 = 7;
 
-type RerunEdit = dyn Fn(&mut Plan, &mut Cluster) + Sync;
+type RerunEdit = dyn Fn(&mut Plan, &mut Cluster) + Send + Sync;
 
 /// A change that can be tried.
 pub(super) struct Candidate {
     pub change: Change,
     pub trade_off: &'static str,
-    edit: Box<RerunEdit>,
+    edit: Arc<RerunEdit>,
 }
 
 impl Candidate {
     pub fn new(
         change: Change,
         trade_off: &'static str,
-        edit: impl Fn(&mut Plan, &mut Cluster) + Sync + 'static,
+        edit: impl Fn(&mut Plan, &mut Cluster) + Send + Sync + 'static,
     ) -> Self {
-        Self { change, trade_off, edit: Box::new(edit) }
+        Self { change, trade_off, edit: Arc::new(edit) }
+    }
+
+    /// Both changes. The trade-off that is stated is that of the second.
+    pub fn together_with(&self, second: Self) -> Self {
+        let change = Change::Together { changes: vec![self.change.clone(), second.change] };
+        let (first, edit) = (self.edit.clone(), second.edit);
+        Self::new(change, second.trade_off, move |plan, cluster| {
+            first(plan, cluster);
+            edit(plan, cluster);
+        })
     }
 
     /// Any other change that holds up a rolling restart merely avoids its faults.

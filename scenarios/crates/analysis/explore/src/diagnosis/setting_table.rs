@@ -557,7 +557,7 @@ pub(super) static SETTINGS: &[TunableSetting] = &[
         requires: Requirement::Nothing,
         alternatives: &[Alternative {
             value: DividedBy(3),
-            tried_for: &[Consuming],
+            tried_for: &[Consuming, NoCommits],
             trade_off: "a slow fetch is repeated",
         }],
     },

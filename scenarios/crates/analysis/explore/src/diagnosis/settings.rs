@@ -8,6 +8,7 @@ use kafka_client::{ConsumerConfig, GroupProtocol, ProducerConfig};
 use kafka_wire::release::KafkaRelease;
 use machine::{Duration, SortedMap, SortedSet};
 use report::change::{Change, SettingScope};
+use report::condition::Phase;
 use report::diagnosis::{Diagnosis, Subject};
 use report::run::Run;
 use report::style::format_bytes;
@@ -51,7 +52,7 @@ pub(super) enum Place {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Unit {
-    /// A timeout in milliseconds. It is tried last if it is too long to have expired.
+    /// A timeout in milliseconds. It is not tried if it is too long to have expired.
     Timeout,
     Number,
     /// A number of bytes, or -1 for no limit.
@@ -79,7 +80,7 @@ pub(super) enum Requirement {
 
 pub(super) struct Alternative {
     pub value: NewValue,
-    /// The alternative is tried first if the subject has any of these signs.
+    /// The alternative is tried if the subject has any of these signs.
     pub tried_for: &'static [Sign],
     pub trade_off: &'static str,
 }
@@ -92,12 +93,6 @@ pub(super) enum NewValue {
     Computed(fn(u64, &Plan, &Cluster) -> Option<u64>),
 }
 
-#[derive(Default)]
-pub(super) struct Candidates {
-    pub likely: Vec<Candidate>,
-    pub unlikely: Vec<Candidate>,
-}
-
 /// The values that a setting has on the nodes or clients that use it.
 #[derive(Default)]
 struct CurrentValues {
@@ -105,6 +100,7 @@ struct CurrentValues {
     origin: Option<Origin>,
 }
 
+/// The changes to the settings in the subject's chains, and to those that fit its signs.
 pub(super) fn candidates(
     table: &'static [TunableSetting],
     diagnosis: &Diagnosis,
@@ -112,31 +108,47 @@ pub(super) fn candidates(
     run: &Run,
     plan: &Plan,
     cluster: &Cluster,
-) -> Candidates {
+) -> Vec<Candidate> {
     let period = diagnosis.subject.period(run);
     let causes = diagnosis.steps().into_iter().map(|index| run.steps[index].at);
     let start = causes.fold(period.from, Ord::min);
     let span_ms = (period.to.unwrap_or(run.end()) - start).micros() / 1_000;
     let topic = topic_of(diagnosis.subject, run, plan);
 
-    let mut candidates = Candidates::default();
+    let named = names_in(&diagnosis.phases);
+    changes(table, topic, plan, cluster, |setting, alternative, highest| {
+        // A timer may have started a little before the first causing step.
+        let may_have_expired = setting.unit != Unit::Timeout || highest <= 2 * span_ms + 1_000;
+        may_have_expired && alternative.tried_for.iter().any(|sign| signs.contains(sign))
+            || named.contains(&setting.name) && setting.alternatives.len() == 1
+    })
+}
+
+/// The settings that the chains of `phases` name.
+pub(super) fn names_in(phases: &[Phase]) -> Vec<&'static str> {
+    let conditions = phases.iter().flat_map(|phase| &phase.chain);
+    conditions.filter_map(|condition| Some(condition.setting()?.name)).collect()
+}
+
+/// The alternatives that are wanted, given each setting's highest current value.
+pub(super) fn changes(
+    table: &'static [TunableSetting],
+    topic: Option<&Topic>,
+    plan: &Plan,
+    cluster: &Cluster,
+    is_wanted: impl Fn(&TunableSetting, &Alternative, u64) -> bool,
+) -> Vec<Candidate> {
+    let mut candidates = Vec::new();
     for setting in table.iter().filter(|setting| setting.requires.is_met(plan, cluster)) {
         let current = setting.read(topic, plan, cluster);
         let Some(&highest) = current.values.iter().last() else { continue };
         for alternative in setting.alternatives {
             let Some(value) = alternative.value.of(highest, plan, cluster) else { continue };
             let value = value.max(setting.minimum);
-            if current.values.iter().all(|old| *old == value) {
-                continue;
-            }
-
-            let candidate = setting.candidate(&current, value, alternative.trade_off, topic);
-            // A timer may have started a little before the first causing step.
-            let may_have_expired = setting.unit != Unit::Timeout || highest <= 2 * span_ms + 1_000;
-            if may_have_expired && alternative.tried_for.iter().any(|sign| signs.contains(sign)) {
-                candidates.likely.push(candidate);
-            } else if alternative.tried_for.iter().any(|sign| is_about_availability(*sign)) {
-                candidates.unlikely.push(candidate);
+            if current.values.iter().any(|old| *old != value)
+                && is_wanted(setting, alternative, highest)
+            {
+                candidates.push(setting.candidate(&current, value, alternative.trade_off, topic));
             }
         }
     }
@@ -175,11 +187,6 @@ pub(super) fn defaults(table: &[TunableSetting], cluster: &Cluster) -> Vec<Candi
         }));
     }
     candidates
-}
-
-fn is_about_availability(sign: Sign) -> bool {
-    use Sign::{Duplicated, Lost, Redelivered, SharedLock, Skipped, Violation};
-    !matches!(sign, Violation | Lost | Skipped | Duplicated | Redelivered | SharedLock)
 }
 
 /// The declared topic that the subject concerns, or else the first one.

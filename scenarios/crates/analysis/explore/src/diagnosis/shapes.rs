@@ -1,17 +1,21 @@
 //! Changes to the shape of a cluster: its voters, its replicas, and where they are.
 
+use std::time::Duration;
+
 use cluster::{Broker, Cluster, Container, RestartPolicy, Topic};
-use machine::{SortedMap, SortedSet};
+use machine::{Instant, SortedMap, SortedSet};
 use report::change::Change;
 use report::diagnosis::{Diagnosis, Subject};
-use report::impact::QuorumKind;
+use report::impact::{QuorumKind, QuorumPhase};
 use report::incident::IncidentKind as Kind;
 use report::run::{ExecutedStep, Run};
+use report::time::Micros;
 use scenario::action::{Action, ActionKind};
-use scenario::plan::{Plan, PlannedStep};
+use scenario::cluster_query::NodeState;
+use scenario::plan::{Plan, PlannedStep, Trigger};
 use scenario::quorum_changes::{self, client_addresses};
 use scenario::roll::Gate;
-use scenario::selector::Selector;
+use scenario::selector::{QuorumName, Selector};
 
 use super::reruns::Candidate;
 use super::settings::{changed_property, topic_of};
@@ -19,6 +23,8 @@ use super::signs::{Sign, Signs};
 
 /// The largest quorum that is proposed.
 const VOTERS_MAX: usize = 7;
+/// The time from the loss of a majority to its repair.
+const REPAIR_DELAY: Duration = Duration::from_secs(5);
 
 /// These changes also alter which nodes lead and which a client connects to, and can so avoid a
 /// fault by chance. They are therefore tried only where the signs call for them.
@@ -48,6 +54,7 @@ pub(super) fn candidates(
     }
     if has(&[Sign::NoMajority]) {
         candidates.extend(separate_voters(&steps, plan, cluster));
+        candidates.extend(force_standalone(run, cluster));
         if has_fixed_voters
             && !reconfigures_all_voters(run, plan)
             && spares_new_voters(&steps, plan, cluster)
@@ -271,6 +278,40 @@ fn more_voters(run: &Run, plan: &Plan, cluster: &Cluster) -> Option<Candidate> {
         for client in plan.clients.iter_mut().filter(|client| !client.connect.is_empty()) {
             client.connect = quorum_changes::with_servers(&client.connect, &added);
         }
+    }))
+}
+
+/// If dedicated controllers have lost their majority for good, proposes the repair of last resort.
+fn force_standalone(run: &Run, cluster: &Cluster) -> Option<Candidate> {
+    let lost = run.impact.quorum_outages.iter().find(|outage| outage.period.to.is_none())?;
+    let QuorumPhase { period, voters } = &lost.longest_phase;
+    let is_only_down = voters.up > 0 && voters.up == voters.connected && !voters.has_majority();
+    if lost.kind != QuorumKind::KRaft
+        || cluster.controllers.is_empty()
+        || !is_only_down
+        || period.to.is_some()
+    {
+        return None;
+    }
+
+    let at = Instant::from_micros((period.from + REPAIR_DELAY).micros());
+    let (ranking, change) = (voters.nodes.clone(), Change::ForceStandalone);
+    let trade_off = "Apache Kafka has no tool for it, and metadata that the survivor lacks is lost";
+    Some(Candidate::new(change, trade_off, move |plan, _| {
+        // A run without faults needs no repair.
+        if plan.steps.iter().all(|step| plan.left_out.contains(&step.id)) {
+            return;
+        }
+        let selector = Selector::InState(NodeState::Up, QuorumName::Controller).into();
+        let survivor = Selector::Any { count: 1, selector, ranking: ranking.clone() };
+        plan.steps.push(PlannedStep {
+            id: "the repair".to_owned(),
+            repetition: 1,
+            trigger: Trigger::At(at),
+            action: Action::new(ActionKind::ForceStandalone, survivor),
+            undo: None,
+            is_best_effort: true,
+        });
     }))
 }
 

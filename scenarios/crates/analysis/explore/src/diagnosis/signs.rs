@@ -1,4 +1,4 @@
-//! A heuristic summary of a subject's circumstances, which selects the changes to try first. It is
+//! A heuristic summary of a subject's circumstances, which selects the changes to try. It is
 //! never reported.
 
 use machine::SortedSet;
@@ -110,7 +110,9 @@ fn with_impact(mut signs: Signs, subject: Subject, run: &Run) -> Signs {
     let period = subject.period(run);
 
     for outage in impact.quorum_outages.iter().filter(|outage| outage.period.overlaps(period)) {
-        signs.insert(if outage.voters.could_elect { Sign::NoLeader } else { Sign::NoMajority });
+        for voters in [&outage.voters, &outage.longest_phase.voters] {
+            signs.insert(if voters.could_elect { Sign::NoLeader } else { Sign::NoMajority });
+        }
     }
     let end = period.to.unwrap_or(run.end());
     for failure in impact.node_failures.iter().filter(|failure| failure.at <= end) {

@@ -16,6 +16,8 @@ pub struct ObservedBroker {
     pub node: NodeId,
     pub name: String,
     pub id: BrokerId,
+    /// Whether the broker has had another id before.
+    pub has_new_id: bool,
     pub incarnation: u64,
     /// Whether the process is running and has not failed during startup.
     pub is_alive: bool,
@@ -88,6 +90,7 @@ impl ObservedBroker {
             node,
             name: name.to_owned(),
             id,
+            has_new_id: false,
             incarnation: 0,
             is_alive: false,
             is_serving: false,

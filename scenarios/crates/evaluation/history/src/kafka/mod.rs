@@ -234,7 +234,10 @@ impl KafkaState {
     /// Records that the broker joins the cluster under a different id.
     pub fn broker_id_changed(&mut self, node: NodeId, id: BrokerId) {
         if let NodeRole::Broker(key) = self.role_of(node) {
-            self.brokers[key.index()].id = id;
+            let broker = &mut self.brokers[key.index()];
+            broker.has_new_id |=
+                broker.id != id && self.registrations.racks.contains_key(&broker.id);
+            broker.id = id;
             self.topology_version += 1;
         }
     }

@@ -60,9 +60,11 @@ impl CommitLog {
         }
     }
 
-    pub fn has_late_commit(&self, now: Instant) -> bool {
-        self.members.values().any(|member| {
-            member.uncommitted_since.is_some_and(|since| since + member.interval < now)
+    /// The members whose commit is overdue, each with the time at which it was due.
+    pub fn late_commits(&self, now: Instant) -> impl Iterator<Item = (NodeId, Instant)> {
+        self.members.iter().filter_map(move |(node, member)| {
+            let due = member.uncommitted_since? + member.interval;
+            (due < now).then_some((*node, due))
         })
     }
 
@@ -92,6 +94,8 @@ impl CommittingMember {
             period,
             interval: duration(self.interval.as_micros()),
             is_expected: false,
+            is_rejected: false,
+            phases: Vec::new(),
         })
     }
 }

@@ -1,9 +1,11 @@
 //! Records the impact on the service as a whole: its quorums, processes, sessions, locks, offset
-//! commits and admin operations. It notes what nodes report, and infers no reasons.
+//! commits and admin operations, and what its clients wait for.
 
 mod client_errors;
 mod commits;
 mod locks;
+mod obstacles;
+mod phases;
 mod quorums;
 mod stalls;
 mod waits;
@@ -15,7 +17,7 @@ use invariants::InvariantSet;
 use kafka_client::event::{AdminCommandResult, KafkaClientEvent, RequestFailure};
 use kraft::controller::ControllerEvent;
 use locales::Message;
-use machine::{Instant, SortedMap};
+use machine::{CloseReason, Instant, SortedMap};
 use report::impact::{ExpiredSession, FailedOperation, Impact, NodeFailure};
 use report::run::{ExecutedStep, Outage, Symptom, Work};
 use report::time::{Micros, Period, duration};
@@ -31,6 +33,7 @@ use crate::observation::cluster_view::SimWorldQuery;
 use client_errors::{ClientError, ClientErrorLog};
 use commits::CommitLog;
 use locks::LockLog;
+use phases::{Awaited, PhaseLog};
 use quorums::QuorumLog;
 use stalls::StallLog;
 
@@ -39,6 +42,7 @@ pub(crate) struct ServiceLog {
     /// `None` on the wall clock, where the states of the voters are not observed continuously.
     quorums: Option<QuorumLog>,
     stalls: StallLog,
+    phases: PhaseLog,
     cursor: TimelineCursor,
     commits: CommitLog,
     locks: LockLog,
@@ -81,6 +85,11 @@ impl ServiceLog {
         }
     }
 
+    /// Records that a node has been unable to connect for a while.
+    pub fn cannot_connect(&mut self, node: NodeId, reason: CloseReason, now: Instant) {
+        self.client_errors.add(node, ClientError::CannotConnect(reason), now);
+    }
+
     /// Records that a rolling restart has stopped or started a node.
     pub fn roll_advanced(&mut self, step: &str, now: Instant) {
         self.stalls.roll_advanced(step, now);
@@ -108,6 +117,7 @@ impl ServiceLog {
         if self.quorums.is_some() {
             let changed_at = self.cursor.advance(timeline, now).last;
             self.stalls.sample(changed_at, invariants, waiting_rolls, deployment);
+            self.phases.sample(now, deployment, self.commits.late_commits(now));
         }
     }
 
@@ -228,7 +238,7 @@ impl ServiceLog {
 
     /// Whether a group member has read records that it should have committed by now.
     pub fn has_late_commit(&self, now: Instant) -> bool {
-        self.commits.has_late_commit(now)
+        self.commits.late_commits(now).next().is_some()
     }
 
     pub fn process_paused(&mut self, node: NodeId, now: Instant) {
@@ -280,9 +290,18 @@ impl ServiceLog {
 
     /// Adds everything to `impact`, which must already contain the client outages.
     pub fn finish(mut self, deployment: &Deployment, impact: &mut Impact) {
+        let end = duration(deployment.history.now.as_micros());
         for outage in impact.outages.iter_mut().chain(&mut impact.slow_periods) {
             let client = deployment.nodes[&outage.client];
-            outage.errors = self.client_errors.during(client, outage.period(), deployment.release);
+            outage.errors =
+                self.client_errors.during(client, outage.period(), end, deployment.release);
+            outage.phases = self.phases.of(client, outage.period(), |what| match what {
+                Awaited::Work(Some(index)) => outage
+                    .partitions
+                    .contains(&deployment.history.kafka.partitions[index].name.to_string()),
+                Awaited::Work(None) => true,
+                Awaited::OffsetCommit => false,
+            });
             outage.absent_members = absent_members(outage, deployment);
             outage.is_closing = is_closing(client, outage, deployment);
         }
@@ -301,6 +320,11 @@ impl ServiceLog {
         self.failed_operations.sort_by_key(|operation| operation.period.from);
         impact.failed_operations = self.failed_operations;
         impact.commit_outages = self.commits.finish(deployment.history.now);
+        for outage in &mut impact.commit_outages {
+            let member = deployment.nodes[&outage.member];
+            outage.phases =
+                self.phases.of(member, outage.period, |what| what == Awaited::OffsetCommit);
+        }
         impact.lock_handovers = self.locks.handovers;
         impact.node_failures = self.node_failures;
         impact.expired_sessions = self.expired_sessions;

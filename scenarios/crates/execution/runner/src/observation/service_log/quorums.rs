@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use history::{History, MetadataOwner, WorldQuery};
 use machine::{Duration, Instant, SortedMap};
-use report::impact::{Impact, QuorumKind, QuorumOutage, StallKind, VoterCounts};
+use report::impact::{Impact, QuorumKind, QuorumOutage, QuorumPhase, StallKind, VoterCounts};
 use report::subject::NOTABLE;
 use report::time::{Period, duration};
 use world::NodeId;
@@ -19,15 +19,31 @@ const FIRST_ELECTION_MAX: Duration = Duration::from_secs(5);
 const UNDISTURBED_ELECTION_MAX: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Quorum {
+pub(super) enum Quorum {
     /// The ZooKeeper ensemble with this index in the history.
     Ensemble(usize),
     MetadataLog,
 }
 
+impl Quorum {
+    pub fn kind(self) -> QuorumKind {
+        if self == Self::MetadataLog { QuorumKind::KRaft } else { QuorumKind::ZooKeeper }
+    }
+
+    pub fn leader(self, deployment: &Deployment) -> Option<NodeId> {
+        let world = SimWorldQuery(&deployment.world);
+        match self {
+            Self::Ensemble(index) => deployment.history.leader(index, &world),
+            Self::MetadataLog => deployment.history.raft.leader(&world),
+        }
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct QuorumLog {
     ongoing: SortedMap<Quorum, QuorumOutage>,
+    /// The current phase of each ongoing outage.
+    phases: SortedMap<Quorum, QuorumPhase>,
     ended: Vec<QuorumOutage>,
     /// The fewest connected voters beyond a quorum; negative if there were too few.
     fewest_spare_voters: Option<i64>,
@@ -48,11 +64,11 @@ impl QuorumLog {
         let world = SimWorldQuery(&deployment.world);
         let is_kraft = history.kafka.metadata_owner() == MetadataOwner::KRaft;
         // After a rollback, the controllers' quorum no longer matters.
-        if !is_kraft && let Some(mut outage) = self.ongoing.remove(&Quorum::MetadataLog) {
-            outage.period.to = Some(duration(now.as_micros()));
-            if outage.period.length(duration(now.as_micros())) >= NOTABLE {
-                self.ended.push(outage);
-            }
+        if !is_kraft
+            && let Some(outage) = self.end_outage(Quorum::MetadataLog, now)
+            && outage.period.length(duration(now.as_micros())) >= NOTABLE
+        {
+            self.ended.push(outage);
         }
         for index in 0..history.ensembles.len() {
             self.sample_quorum(Quorum::Ensemble(index), now, deployment, is_undisturbed);
@@ -73,10 +89,7 @@ impl QuorumLog {
     ) {
         let history = &deployment.history;
         let world = SimWorldQuery(&deployment.world);
-        let mut leader = match quorum {
-            Quorum::Ensemble(index) => history.leader(index, &world),
-            Quorum::MetadataLog => history.raft.leader(&world),
-        };
+        let mut leader = quorum.leader(deployment);
 
         // Counting the voters allocates, and most samples show no change.
         let is_known = leader.is_some() && is_undisturbed && history.crashes.is_empty();
@@ -104,9 +117,8 @@ impl QuorumLog {
         }
 
         if leader.is_some()
-            && let Some(mut outage) = self.ongoing.remove(&quorum)
+            && let Some(outage) = self.end_outage(quorum, now)
         {
-            outage.period.to = Some(duration(now.as_micros()));
             // The election at startup is no outage, unless it is slow.
             let is_prompt = if is_undisturbed {
                 now <= self.first_started_at + UNDISTURBED_ELECTION_MAX
@@ -120,10 +132,28 @@ impl QuorumLog {
         }
     }
 
+    fn end_outage(&mut self, quorum: Quorum, now: Instant) -> Option<QuorumOutage> {
+        self.end_phase(quorum, now, true);
+        let mut outage = self.ongoing.remove(&quorum)?;
+        outage.period.to = Some(duration(now.as_micros()));
+        Some(outage)
+    }
+
+    /// `has_ended` is not set at the end of the run.
+    fn end_phase(&mut self, quorum: Quorum, now: Instant, has_ended: bool) {
+        let Some(mut phase) = self.phases.remove(&quorum) else { return };
+        let at = duration(now.as_micros());
+        phase.period.to = has_ended.then_some(at);
+        let outage = self.ongoing.get_mut(&quorum).expect("only an ongoing outage has a phase");
+        if phase.period.length(at) > outage.longest_phase.period.length(at) {
+            outage.longest_phase = phase;
+        }
+    }
+
     fn note_voters(
         &mut self,
         quorum: Quorum,
-        mut voters: VoterCounts,
+        voters: VoterCounts,
         has_leader: bool,
         now: Instant,
         deployment: &Deployment,
@@ -136,18 +166,22 @@ impl QuorumLog {
             return;
         }
 
-        voters.non_voters = non_voters(quorum, &voters, deployment);
-        let (kind, serves_kafka) = match quorum {
-            Quorum::MetadataLog => (QuorumKind::KRaft, true),
+        let serves_kafka = match quorum {
+            Quorum::MetadataLog => true,
             Quorum::Ensemble(index) => {
                 let kafka = &deployment.history.kafka;
                 let is_owner = kafka.metadata_owner() == MetadataOwner::ZooKeeper;
                 let is_used = !kafka.brokers.is_empty() && index == kafka.ensemble;
-                (QuorumKind::ZooKeeper, is_owner && is_used)
+                is_owner && is_used
             }
         };
 
         let at = duration(now.as_micros());
+        if self.phases.get(&quorum).is_none_or(|phase| phase.voters != voters) {
+            self.end_phase(quorum, now, true);
+            let period = Period { from: at, to: None };
+            self.phases.insert(quorum, QuorumPhase { period, voters: voters.clone() });
+        }
         let outage = self.ongoing.entry(quorum).or_insert_with(|| {
             // A leader that is lost at the moment of its election has not ended the outage.
             let continued = self
@@ -158,11 +192,15 @@ impl QuorumLog {
                 None => {
                     let period = Period { from: at, to: None };
                     QuorumOutage {
-                        kind,
+                        kind: quorum.kind(),
                         period,
                         voters: voters.clone(),
                         worst_at: at,
                         serves_kafka,
+                        longest_phase: QuorumPhase {
+                            period: Period { to: Some(at), ..period },
+                            voters: voters.clone(),
+                        },
                     }
                 }
             }
@@ -227,6 +265,9 @@ impl QuorumLog {
             _ => None,
         };
 
+        for quorum in Vec::from_iter(self.ongoing.keys().copied()) {
+            self.end_phase(quorum, history.now, false);
+        }
         self.ended.extend(self.ongoing.into_values());
         self.ended.sort_by_key(|outage| outage.period.from);
         impact.quorum_outages = self.ended;
@@ -256,8 +297,21 @@ fn has_started(ensemble: usize, deployment: &Deployment) -> bool {
     })
 }
 
-/// Returns `None` if the quorum has no known voters.
-fn count_voters(
+/// Returns `None` if the quorum has no known voters. The other members are listed only if there is
+/// no leader.
+pub(super) fn count_voters(
+    quorum: Quorum,
+    leader: Option<NodeId>,
+    deployment: &Deployment,
+) -> Option<VoterCounts> {
+    let mut voters = count_listed_voters(quorum, leader, deployment)?;
+    if leader.is_none() {
+        add_other_members(quorum, &mut voters, deployment);
+    }
+    Some(voters)
+}
+
+fn count_listed_voters(
     quorum: Quorum,
     leader: Option<NodeId>,
     deployment: &Deployment,
@@ -298,7 +352,7 @@ fn is_loading(node: NodeId, history: &History) -> bool {
 }
 
 /// The first start of a cluster does not count as the failure of all its voters.
-fn can_vote(node: NodeId, deployment: &Deployment) -> bool {
+pub(super) fn can_vote(node: NodeId, deployment: &Deployment) -> bool {
     let Deployment { world, history, .. } = deployment;
     let is_restarting = world.incarnation(node) > 1 && is_loading(node, history);
     world.is_up(node) && !deployment.has_stalled_metadata_disk(node) && !is_restarting
@@ -322,17 +376,41 @@ fn has_impaired_voter(voters: &[NodeId], deployment: &Deployment) -> bool {
     false
 }
 
-/// The running members of the quorum's ensemble or controllers that have no vote.
-fn non_voters(quorum: Quorum, voters: &VoterCounts, deployment: &Deployment) -> Vec<String> {
+/// Adds the running members that are not among the voters. Each node has its own list of voters, so
+/// such a member may still vote.
+fn add_other_members(quorum: Quorum, voters: &mut VoterCounts, deployment: &Deployment) {
     let Deployment { history, world, .. } = deployment;
     let members: Vec<NodeId> = match quorum {
         Quorum::Ensemble(index) => history.members(index).map(|(node, _)| node).collect(),
         Quorum::MetadataLog => history.raft.controllers().map(|(node, _)| node).collect(),
     };
-    let running =
-        members.into_iter().filter(|node| world.is_up(*node) && !is_loading(*node, history));
-    let names = running.map(|node| world.name_of(node).to_owned());
-    names.filter(|name| !voters.nodes.contains(name)).collect()
+    let name_of = |node: &NodeId| world.name_of(*node).to_owned();
+    let others = members.into_iter().filter(|node| {
+        world.is_up(*node) && !is_loading(*node, history) && !voters.nodes.contains(&name_of(node))
+    });
+    let (voting, silent): (Vec<NodeId>, Vec<NodeId>) =
+        others.partition(|node| match history.raft.replica(*node) {
+            Some(replica) => replica.is_one_of(&replica.voters),
+            None => {
+                history.servers[node].ensemble_config.voters.contains(history.servers[node].sid)
+            }
+        });
+
+    voters.has_other_majority = voting.iter().any(|node| {
+        let reached =
+            |other: &NodeId| voting.contains(other) && deployment.are_connected(*node, *other);
+        match history.raft.replica(*node) {
+            Some(replica) => history.raft.is_majority(&replica.voters, &|other, _| reached(&other)),
+            None => history.servers[node].ensemble_config.voters.is_quorum(
+                voting
+                    .iter()
+                    .filter(|other| reached(other))
+                    .map(|other| history.servers[other].sid),
+            ),
+        }
+    });
+    voters.other_voters = voting.iter().map(name_of).collect();
+    voters.non_voters = silent.iter().map(name_of).collect();
 }
 
 /// If there is a leader, only the voters that it reaches are connected.
@@ -371,5 +449,7 @@ fn count(
         up: up.len(),
         connected,
         could_elect,
+        other_voters: Vec::new(),
+        has_other_majority: false,
     })
 }
