@@ -167,3 +167,20 @@ fn a_run_that_ends_sooner_has_not_done_less_work() {
     let run = diagnosis::run(&Case::new(&scenario, &cluster, 1), &mut RunObserver::default());
     assert!(report(&run).contains("session.timeout.ms=22500 for consumers"), "{}", report(&run));
 }
+
+#[test]
+fn acknowledged_records_without_a_copy_are_lost_even_if_they_were_not_committed() {
+    let producer = "{ id = 'p', produce = { topic = 't', rate = '5/s', acks = 1, batches = 100 } }";
+    let run_with = |fault: &str| {
+        let steps = format!(
+            "{{ at = '10s', do = 'stop', nodes = 'kafka-2, kafka-3' }}, \
+             {{ at = '25s', do = '{fault}', nodes = 'kafka-1' }}"
+        );
+        run(KRAFT, &[producer], &steps, "no-data-loss = true")
+    };
+    let wiped = run_with("wipe");
+    assert_eq!(wiped.verdict, Verdict::Fail);
+    assert!((55..=70).contains(&wiped.impact.lost_records()), "{}", report(&wiped));
+    assert_eq!(run_with("power-loss").verdict, Verdict::Inconclusive);
+    assert_eq!(run_with("kill").verdict, Verdict::Pass);
+}

@@ -220,7 +220,7 @@ impl KafkaState {
                 let retained = partition.committed.end().0 - partition.deleted_before.0;
                 let retained = u64::try_from(retained).unwrap_or(0);
                 // `apply_delta` counts the records that had no copy left.
-                retained.saturating_sub(self.records_without_copy(partition))
+                retained.saturating_sub(self.committed_without_copy(partition))
             });
             let lost: u64 = records.sum();
             if lost > 0 {

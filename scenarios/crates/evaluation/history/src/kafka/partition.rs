@@ -630,6 +630,11 @@ impl ObservedPartition {
         AckedRecords { is_in_log, lost: self.batches_lost(lost, false), leader }
     }
 
+    /// The acknowledged batches that are not committed, deleted or known to be lost, in order.
+    pub(super) fn acked_uncommitted(&self) -> impl Iterator<Item = &BatchInfo> {
+        self.acked_uncommitted.values().filter(|batch| batch.base_offset >= self.deleted_before)
+    }
+
     /// Whether any leader acknowledged a batch with this checksum at this offset.
     pub fn was_acked(&self, base: Offset, crc: u32) -> bool {
         let committed = self.committed.containing(base);

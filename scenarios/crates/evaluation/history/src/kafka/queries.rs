@@ -258,22 +258,41 @@ impl KafkaState {
             || offset.is_some_and(|offset| self.broker(at.broker).metadata_offset >= offset)
     }
 
-    /// The number of committed records in a leaderless partition that no replica has any more.
-    /// Other losses are detected when a leader is elected.
+    /// The number of committed or acknowledged records in a leaderless partition that no replica has
+    /// any more. Other losses are detected when a leader is elected.
     pub(super) fn records_without_copy(&self, partition: &ObservedPartition) -> u64 {
         if partition.confirmed_leader.is_some() {
             return 0;
         }
+        let gone = partition.acked_uncommitted().filter(|batch| {
+            !self.unwiped_replicas(partition).any(|replica| replica.log.has_records(batch))
+        });
+        self.committed_without_copy(partition)
+            + gone.map(|batch| u64::from(batch.count)).sum::<u64>()
+    }
+
+    fn unwiped_replicas<'p>(
+        &self,
+        partition: &'p ObservedPartition,
+    ) -> impl Iterator<Item = &'p ObservedReplica> {
         let replicas = self.brokers.iter().zip(&partition.replicas);
-        let intact =
+        let unwiped =
             replicas.filter(|(broker, _)| broker.damage_to(&partition.name) != DiskDamage::Wiped);
-        let longest = intact.map(|(_, replica)| replica.log.end()).max();
+        unwiped.map(|(_, replica)| replica)
+    }
+
+    /// The committed ones among [`Self::records_without_copy`].
+    pub(super) fn committed_without_copy(&self, partition: &ObservedPartition) -> u64 {
+        if partition.confirmed_leader.is_some() {
+            return 0;
+        }
+        let longest = self.unwiped_replicas(partition).map(|replica| replica.log.end()).max();
         let kept = longest.unwrap_or_default().max(partition.deleted_before);
         u64::try_from(partition.committed.end().0 - kept.0).unwrap_or(0)
     }
 
-    /// The number of committed records with no surviving replica, for each topic, including deleted
-    /// topics. A topic may appear several times.
+    /// [`Self::records_without_copy`] for each topic, including deleted topics. A topic may appear
+    /// several times.
     pub fn losses_without_copy(&self) -> impl Iterator<Item = (&str, u64)> {
         let current = self
             .partitions
@@ -283,10 +302,16 @@ impl KafkaState {
         current.chain(deleted).filter(|(_, lost)| *lost > 0)
     }
 
-    /// Whether every replica with a partition's last committed record is on a disk that lost power
-    /// or was corrupted. What survived is only known once one of these brokers recovers its logs.
+    /// Whether every replica with a partition's last committed or acknowledged record is on a disk
+    /// that lost power or was corrupted. What survived is only known once one of these brokers
+    /// recovers its logs.
     pub fn may_have_lost_records(&self, partition: &ObservedPartition) -> bool {
-        let end = partition.committed.end();
+        let acked = partition.acked_uncommitted().map(|batch| batch.next_offset());
+        let mut ends = acked.last().into_iter().chain([partition.committed.end()]);
+        ends.any(|end| self.has_only_damaged_copies(partition, end))
+    }
+
+    fn has_only_damaged_copies(&self, partition: &ObservedPartition, end: Offset) -> bool {
         let replicas = self.brokers.iter().zip(&partition.replicas);
         let complete = replicas.filter(|(_, replica)| replica.log.end() >= end);
         let damages = complete.map(|(broker, _)| match broker.damage_to(&partition.name) {
