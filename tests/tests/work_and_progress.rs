@@ -149,8 +149,9 @@ fn a_rebalance_ends_no_outage() {
     let cluster = format!("{KRAFT}\nkafka-config = {{ 'offsets.topic.num.partitions' = 1 }}");
     let second = "{ id = 'a', start = '40s', consume = { topic = 't', group-id = 'g' } }";
     let cut = "{ at = '20s', do = 'partition', from = 'a, c', to = 'kafka-1', for = '40s' }";
-    for seed in 1..=4 {
-        let source = source(&cluster, &[PRODUCER, MEMBER, second], cut, "max-outage = '30s'");
+    let cut_and_kill = format!("{cut}, {{ at = '48s', do = 'kill', nodes = 'c' }}");
+    for (seed, steps) in (1..=4).flat_map(|seed| [(seed, cut), (seed, &cut_and_kill)]) {
+        let source = source(&cluster, &[PRODUCER, MEMBER, second], steps, "max-outage = '30s'");
         let run = run_source(&source, "test", seed);
         assert_eq!(run.verdict, Verdict::Fail, "{}", report(&run));
     }
@@ -183,4 +184,24 @@ fn acknowledged_records_without_a_copy_are_lost_even_if_they_were_not_committed(
     assert!((55..=70).contains(&wiped.impact.lost_records()), "{}", report(&wiped));
     assert_eq!(run_with("power-loss").verdict, Verdict::Inconclusive);
     assert_eq!(run_with("kill").verdict, Verdict::Pass);
+}
+
+#[test]
+fn only_a_successor_on_the_same_topic_replaces_a_fenced_producer() {
+    let cluster = "controllers = 1\nbrokers = 3\ntopics = [{ name = 't' }, { name = 'u' }]";
+    let first = "{ id = 'p', produce = { topic = 't', rate = '1/s', transactional-id = 'x' } }";
+    let second = first.replace("'p'", "'q', start = '20s'");
+    let verdict = |second: &str| run(cluster, &[first, second], "", "max-outage = '10s'").verdict;
+    assert_eq!(verdict(&second), Verdict::Pass);
+    assert_eq!(verdict(&second.replace("'t'", "'u'")), Verdict::Fail);
+}
+
+#[test]
+fn a_transaction_that_times_out_excuses_no_wait() {
+    let stuck = "{ id = 'x', produce = { topic = 't', rate = '1/s', transactional = true, \
+                 commit-after = '80s', transaction-timeout = '30s' } }";
+    let reader = "{ id = 'c', consume = { topic = 't', isolation-level = 'read_committed' } }";
+    let run = run(KRAFT, &[stuck, PRODUCER, reader], "", "max-outage = '20s'");
+    let mut outages = run.impact.outages.iter();
+    assert!(outages.any(|outage| outage.client == "c" && outage.is_rejected), "{}", report(&run));
 }

@@ -238,6 +238,7 @@ fn count_work(run: &Run) -> Vec<VariantMeasurement> {
     let impact = &run.impact;
     let mut counts = vec![
         ("records lost".to_owned(), impact.lost_records()),
+        ("records never stored".to_owned(), impact.never_stored.values().sum()),
         ("records skipped".to_owned(), impact.skipped),
         ("records expired unread".to_owned(), impact.expired_unread),
         ("records redelivered".to_owned(), impact.redelivered),

@@ -21,7 +21,8 @@ pub struct Outage {
     /// The client's consumer group. An outage with the symptom [`Symptom::NoMemberReads`] belongs
     /// to this group, and `client` is merely one of its members.
     pub group: Option<String>,
-    /// The members of the group that were paused or down during the outage.
+    /// The members of the group that were paused or down during the outage or, if it is the
+    /// group's, at its start.
     pub absent_members: Vec<String>,
     /// Whether a consumer had been told to stop before the outage began.
     pub is_closing: bool,

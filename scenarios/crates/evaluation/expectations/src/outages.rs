@@ -249,6 +249,9 @@ pub fn evaluate_limit(
         && longest_time > limit
     {
         let from = instant(period.from);
+        // Rounding must not hide the excess.
+        let time =
+            if longest_time < limit + IN_FLIGHT_TIME { longest_time.to_string() } else { time };
         let why = message!("outage-too-long", "{name} was unavailable for {time} from {from}");
         results.add_violated(kind, text, from, why);
     } else if let Some((name, _)) = outages.iter().find(|(_, period)| period.to.is_none()) {

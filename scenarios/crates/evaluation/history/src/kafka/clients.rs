@@ -64,7 +64,7 @@ pub struct ObservedClientConfig {
     /// A consumer's `fetch.max.wait.ms`.
     fetch_wait: Duration,
     /// The topic that the client writes to transactionally, and how long each transaction stays
-    /// open.
+    /// open. `None` if the transactions time out instead.
     transactions: Option<(Arc<str>, Duration)>,
     pub protocol: GroupProtocol,
     /// A group member's `heartbeat.interval.ms`.
@@ -259,7 +259,7 @@ impl ObservedKafkaClient {
                 .unwrap_or_default(),
             fetch_wait: consumer.map(|consumer| consumer.fetch_wait_max).unwrap_or_default(),
             transactions: producer
-                .zip(transactions)
+                .zip(transactions.filter(|each| each.duration < each.timeout))
                 .map(|(producer, each)| (producer.topic.clone(), each.duration + producer.linger)),
             protocol: group.map(|group| group.protocol.clone()).unwrap_or_default(),
             heartbeat_interval: group.map(|group| group.heartbeat_interval).unwrap_or_default(),

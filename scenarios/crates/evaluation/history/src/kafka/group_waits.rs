@@ -55,12 +55,12 @@ impl KafkaState {
         let Some(reader) = self.group_reader_of(client) else { return rebalance(self) };
         let mut backlogs = Vec::new();
         for (index, member) in self.members_of(reader) {
-            backlogs.extend(member.backlogs(self.now).into_iter().map(|(key, _)| (index, key)));
+            backlogs.extend(member.backlogs(self.now).into_iter().map(|backlog| (index, backlog)));
         }
         rebalance(self);
-        for (member, key) in backlogs {
+        for (member, (key, since)) in backlogs {
             if !self.clients[member].reads(key) {
-                self.add_orphan(reader, key, self.now, Some(member));
+                self.add_orphan(reader, key, since, Some(member));
             }
         }
     }

@@ -773,10 +773,11 @@ impl KafkaState {
     }
 
     /// Records that a client is about to exit with an error. The exit does not count as an outage
-    /// if the client was fenced by its successor.
+    /// if the client was fenced by a successor that works on the same topic.
     pub fn client_crashes(&mut self, node: NodeId, now: Instant) {
         let NodeRole::Client(key) = self.role_of(node) else { return };
-        if self.client(key).topic.is_some() && !self.has_successor(node) {
+        let topic = &self.client(key).topic;
+        if topic.is_some() && !self.successors(node).any(|successor| successor.topic == *topic) {
             self.clients[usize::from(key.0)].crashes(now);
         }
     }
@@ -784,13 +785,18 @@ impl KafkaState {
     /// Whether another running client has the same transactional id or `group.instance.id` as the
     /// client on `node`.
     pub fn has_successor(&self, node: NodeId) -> bool {
-        let Some(client) = self.client_on(node) else { return false };
-        let id = &client.transactional_id;
-        self.clients.iter().filter(|other| other.node != node && other.waits.is_running()).any(
-            |other| {
+        self.successors(node).next().is_some()
+    }
+
+    fn successors(&self, node: NodeId) -> impl Iterator<Item = &ObservedKafkaClient> {
+        let client = self.client_on(node);
+        self.clients.iter().filter(move |other| {
+            let is_same = |client: &ObservedKafkaClient| {
+                let id = &client.transactional_id;
                 id.is_some() && other.transactional_id == *id || other.shares_instance_id(client)
-            },
-        )
+            };
+            other.node != node && other.waits.is_running() && client.is_some_and(is_same)
+        })
     }
 
     /// The members of a client's group, including the client itself. Empty if it has no group.

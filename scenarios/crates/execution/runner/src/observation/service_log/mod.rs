@@ -13,6 +13,7 @@ mod waits;
 use broker::event::BrokerEvent;
 use history::NodeEvent;
 use history::faults::FaultKind;
+use history::waits::OUTAGE_MIN;
 use invariants::InvariantSet;
 use kafka_client::event::{AdminCommandResult, KafkaClientEvent, RequestFailure};
 use kraft::controller::ControllerEvent;
@@ -357,7 +358,7 @@ fn is_closing(client: NodeId, outage: &Outage, deployment: &Deployment) -> bool 
         })
 }
 
-/// The members of the client's group that were paused or down during its outage.
+/// See [`Outage::absent_members`].
 fn absent_members(outage: &Outage, deployment: &Deployment) -> Vec<String> {
     let history = &deployment.history;
     let from = Instant::from_micros(outage.from.micros());
@@ -368,7 +369,11 @@ fn absent_members(outage: &Outage, deployment: &Deployment) -> Vec<String> {
             && let Some(member) = history.kafka.client_on(fault.node)
             && member.group.is_some()
             && member.group.as_deref() == outage.group.as_deref()
-            && (member.name != outage.client || outage.symptom == Symptom::NoMemberReads)
+            && if outage.symptom == Symptom::NoMemberReads {
+                fault.from <= from + OUTAGE_MIN
+            } else {
+                member.name != outage.client
+            }
         {
             names.push(member.name.clone());
         }
