@@ -473,6 +473,7 @@ fn a_change_is_combined_with_the_setting_that_it_reveals() {
     let expected = [
         "because the cluster had 1 live broker and transaction.state.log.replication.factor is 3",
         "factor=1 instead of 3, together with transaction.state.log.min.isr=1 instead of 2: no outage",
+        "trade-off: it applies only when the topic is created, and needs that many brokers; trans",
     ];
     assert_mentions(&report(30, cluster, &[producer], ""), &expected, &[]);
 }
@@ -529,4 +530,35 @@ fn a_majority_that_is_lost_for_good_has_a_repair() {
         &["force-standalone on a surviving controller: leaderless"],
         &[],
     );
+}
+
+#[test]
+fn a_topic_that_no_client_could_ask_for_is_not_blamed() {
+    let member = ("c", "consume = { topic = 't', group-id = 'g' }");
+    let cut = "{ at = '0s', do = 'isolate', nodes = 'c', for = '15s' }";
+    assert_mentions(&report(35, KRAFT, &[member], cut), &["isolate c"], &["did not exist"]);
+}
+
+#[test]
+fn a_chain_names_the_session_timeout_that_zookeeper_granted() {
+    let zookeeper = "zookeeper = 1\nzookeeper-config = { tickTime = 500 }";
+    let cluster = KRAFT.replace("controllers = 1", zookeeper);
+    let report =
+        report(30, &cluster, &[PRODUCER], "{ at = '12s', do = 'kill', nodes = 'kafka-1' }");
+    assert_mentions(&report, &["had not expired: maxSessionTimeout is 10000"], &["is 18000"]);
+}
+
+#[test]
+fn an_error_that_is_retried_slowly_is_named() {
+    let kill = "{ at = '10s', do = 'kill', nodes = 'kafka-1, kafka-2' }";
+    assert_mentions(&report(60, KRAFT, &[PRODUCER], kill), &["(NOT_ENOUGH_REPLICAS"], &[]);
+}
+
+#[test]
+fn stalled_zookeeper_disks_explain_a_late_failover() {
+    let cluster = KRAFT.replace("controllers = 1", "zookeeper = 3");
+    let steps = "{ at = '12s', do = 'stall-disk', nodes = 'zk.servers', for = '30s' }, \
+                 { at = '14s', do = 'kill', nodes = 'kafka-1' }";
+    let expected = ["because zk-1, zk-2 and zk-3 were blocked by a stalled disk"];
+    assert_mentions(&report(70, &cluster, &[PRODUCER], steps), &expected, &[]);
 }

@@ -1,5 +1,6 @@
 //! States what the diagnoses of a run observed and tested. It adds no reasoning of its own.
 
+use report::change::Change;
 use report::condition::{Condition, Phase};
 use report::diagnosis::{
     Amount, Cause, Diagnosis, Effect, Experiment, Harm, ObservedEvent, Subject,
@@ -41,24 +42,28 @@ pub fn cause_rows(run: &Run, diagnoses: &[Diagnosis], limit: usize) -> Vec<Row> 
 
 /// The longest phase of each diagnosis, or all of them.
 fn chain_rows(run: &Run, diagnoses: &[Diagnosis], has_all_phases: bool) -> Vec<Row> {
-    let mut shown: Vec<&Phase> = Vec::new();
+    let mut shown: Vec<(&Diagnosis, &Phase)> = Vec::new();
     for diagnosis in diagnoses {
         let longest = diagnosis.longest_phase(run);
         for phase in diagnosis.phases.iter().filter(|it| has_all_phases || Some(*it) == longest) {
-            let is_repeated = shown
-                .iter()
-                .any(|other| other.chain == phase.chain && other.period.overlaps(phase.period));
+            let is_repeated = shown.iter().any(|(_, other)| {
+                other.chain == phase.chain && other.period.overlaps(phase.period)
+            });
             if !is_repeated {
-                shown.push(phase);
+                shown.push((diagnosis, phase));
             }
         }
     }
 
     let mut rows = Vec::new();
-    for Phase { period, chain, .. } in shown {
+    for (diagnosis, Phase { period, chain, .. }) in shown {
+        // A chain is taken to explain the main subject, unless it names another.
+        let mut first = format!("{},", from_to(*period));
+        if diagnosis.subject != diagnoses[0].subject {
+            first = format!("{}: {first}", diagnosis.subject.noun(run));
+        }
         for (index, condition) in chain.iter().enumerate() {
-            let lead =
-                if index == 0 { format!("{},", from_to(*period)) } else { "because".to_owned() };
+            let lead = if index == 0 { &first } else { "because" };
             let comma = if index + 1 < chain.len() { "," } else { "" };
             rows.push(Row::new("", format!("{lead} {condition}{comma}")));
         }
@@ -174,7 +179,7 @@ pub fn mitigation_rows(run: &Run, diagnoses: &[Diagnosis], limit: usize) -> Vec<
     let mut rows = Vec::new();
     for experiment in &shown {
         rows.push(Row::new("", mitigation_text(experiment, run, diagnoses)));
-        rows.push(Row::new("", format!("trade-off: {}", experiment.trade_off)));
+        rows.push(Row::new("", format!("trade-off: {}", trade_offs(experiment, diagnoses))));
     }
 
     for diagnosis in diagnoses.iter().filter(|diagnosis| diagnosis.mitigations().next().is_none()) {
@@ -187,6 +192,16 @@ pub fn mitigation_rows(run: &Run, diagnoses: &[Diagnosis], limit: usize) -> Vec<
         }
     }
     rows
+}
+
+/// A pair of changes also has the trade-off of its first, which was tried on its own.
+fn trade_offs(experiment: &Experiment, diagnoses: &[Diagnosis]) -> String {
+    let Change::Together { changes } = &experiment.change else {
+        return experiment.trade_off.to_owned();
+    };
+    let mut all = diagnoses.iter().flat_map(|diagnosis| &diagnosis.experiments);
+    let first = all.find(|other| Some(&other.change) == changes.first());
+    Vec::from_iter(first.into_iter().chain([experiment]).map(|it| it.trade_off)).join("; ")
 }
 
 /// Chooses distinct changes. The best one of each diagnosis is included even beyond `limit`.

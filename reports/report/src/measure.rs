@@ -191,39 +191,46 @@ impl Run {
         let handover = self.longest(impact.incidents_of(IncidentKind::LockHandover));
         let commits = self.longest(impact.incidents_of(IncidentKind::CommitOutage));
         let outage = self.leading_outage().filter(|index| !self.is_minor(&impact.outages[*index]));
-        let rejected_outage = outage.filter(|index| impact.outages[*index].is_rejected);
-        let rejected_commits = self.longest(
-            impact
-                .incidents_of(IncidentKind::CommitOutage)
-                .filter(|outage| impact.commit_outages[outage.index].is_rejected),
-        );
-        let as_subject = |index| Subject::Incident(IncidentKind::Outage, index);
-        // What fails the run is explained first.
-        let rejected = rejected_outage.map(as_subject).or(rejected_commits);
+        // What fails the run is explained first. The failure names the longest of these.
+        let rejected = self.longest(impact.incidents().filter(|incident| match incident.kind {
+            IncidentKind::Outage => {
+                Some(incident.index) == outage && impact.outages[incident.index].is_rejected
+            }
+            IncidentKind::CommitOutage => impact.commit_outages[incident.index].is_rejected,
+            _ => false,
+        }));
+        let violation = self.leading_violation();
         let known_issue =
             self.accepted.iter().position(|violation| violation.kind.known().is_some());
 
         let worst = [
-            self.leading_violation(),
+            violation,
+            self.if_present(Subject::LostRecords).filter(|_| violation.is_some()),
             rejected,
-            known_issue.map(Subject::KnownIssue).filter(|_| self.leading_violation().is_none()),
+            known_issue.map(Subject::KnownIssue).filter(|_| violation.is_none()),
             self.if_present(Subject::LostRecords),
             self.if_present(Subject::SeparateEnsembles),
             shared_lock,
             self.if_present(Subject::SkippedRecords),
-            outage.filter(|_| rejected_outage.is_none()).map(as_subject),
+            outage.map(|index| Subject::Incident(IncidentKind::Outage, index)),
             self.longest(quorum),
             self.first(IncidentKind::NodeFailure),
             self.if_present(Subject::DuplicatedRecords),
             self.if_present(Subject::RedeliveredRecords)
                 .filter(|_| self.readers.iter().any(|reader| reader.offsets_expired)),
             handover.filter(|_| shared_lock.is_none()),
-            commits.filter(|subject| {
-                (rejected_outage.is_some() || rejected.is_none())
-                    && self.outlasts_client_outages(subject.period(self))
-            }),
+            commits.filter(|subject| self.outlasts_client_outages(subject.period(self))),
         ];
-        let mut subjects = Vec::from_iter(worst.into_iter().flatten());
+        let mut subjects = Vec::new();
+        for subject in worst.into_iter().flatten() {
+            let is_like = |other: &Subject| match (*other, subject) {
+                (Subject::Incident(kind, _), Subject::Incident(own, _)) => kind == own,
+                (other, _) => other == subject,
+            };
+            if !subjects.iter().any(is_like) {
+                subjects.push(subject);
+            }
+        }
 
         let mut others: BTreeMap<_, Vec<Incident<'_>>> = BTreeMap::new();
         for incident in impact.incidents() {

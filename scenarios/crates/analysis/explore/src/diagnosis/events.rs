@@ -149,7 +149,9 @@ pub(super) fn indices(diagnosis: &Diagnosis, run: &Run) -> Vec<usize> {
     let timeline = run_data::timeline(run);
     if diagnosis.subject.violation(run).is_some() {
         let mut found = diagnosis.chain.clone();
-        found.retain(|index| timeline[*index].aspect.is_some());
+        found.retain(|index| {
+            timeline[*index].aspect.is_some() && !is_first_election(&timeline[*index], run)
+        });
         return found.split_off(found.len().saturating_sub(EVENTS_MAX));
     }
 
@@ -231,9 +233,20 @@ fn is_same_change(entry: &TimelineEntry, other: &TimelineEntry) -> bool {
     entry.partition == other.partition && entry.at.abs_diff(other.at) < SAME_MOMENT
 }
 
+/// Every cluster starts with an election, which explains nothing unless it was slow.
+fn is_first_election(entry: &TimelineEntry, run: &Run) -> bool {
+    let at = duration(entry.at);
+    entry.aspect == Some(Aspect::QuorumElected)
+        && run.impact.quorum_outages.iter().all(|outage| at < outage.period.from)
+        && run.steps.iter().all(|step| at < step.at)
+}
+
 /// Whether an entry may be about the nodes and partitions that the subject involves.
 fn concerns(entry: &TimelineEntry, subject: Subject, run: &Run) -> bool {
     let impact = &run.impact;
+    if subject != Subject::SeparateEnsembles && is_first_election(entry, run) {
+        return false;
+    }
     let Some(partition) = &entry.partition else {
         return !entry.is_event() || concerns_nodes(entry, subject, run);
     };

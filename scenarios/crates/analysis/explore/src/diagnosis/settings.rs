@@ -223,8 +223,16 @@ impl TunableSetting {
                     current.values.extend(self.unit.parse(value));
                 } else {
                     let key = broker_key_of_topic_key(self.name).expect("it has a broker default");
-                    if let Some(node) = cluster.deciding_node(key) {
-                        self.read_from(node, key, &mut current);
+                    // Each leader applies its own limits, and the controller decides the rest.
+                    if matches!(self.name, "min.insync.replicas" | "unclean.leader.election.enable")
+                    {
+                        if let Some(node) = cluster.deciding_node(key) {
+                            self.read_from(node, key, &mut current);
+                        }
+                    } else {
+                        for node in &cluster.brokers {
+                            self.read_from(node, key, &mut current);
+                        }
                     }
                 }
             }

@@ -43,6 +43,8 @@ pub struct ObservedBroker {
     pub zk_connected_at: Option<Instant>,
     /// The broker's current or most recent ZooKeeper session.
     pub zk_session: SessionId,
+    /// The negotiated timeout of that session.
+    pub zk_session_timeout_ms: u64,
     /// When the broker first appended a record.
     pub first_append_at: Option<Instant>,
     /// The offset of the last metadata record that the broker applied, according to its last
@@ -106,6 +108,7 @@ impl ObservedBroker {
             last_controller_epoch_at: Instant::ZERO,
             zk_connected_at: None,
             zk_session: SessionId::NONE,
+            zk_session_timeout_ms: 0,
             first_append_at: None,
             metadata_offset: Offset::UNKNOWN,
             was_shutdown_clean: false,
@@ -146,7 +149,8 @@ impl ObservedBroker {
 
     pub(super) fn apply_session_event(&mut self, event: &ClientCnxnEvent, now: Instant) {
         match event {
-            ClientCnxnEvent::Connected { session, .. } => {
+            ClientCnxnEvent::Connected { session, timeout_ms, .. } => {
+                self.zk_session_timeout_ms = *timeout_ms;
                 self.zk_connected_at = Some(now);
                 self.zk_session = *session;
             }

@@ -10,8 +10,8 @@ use machine::{CloseReason, Duration, Instant, SortedMap};
 use report::time::{Period, duration};
 use world::NodeId;
 
-/// A client retries many times a second, so equal errors this close together share an entry.
-const BURST_GAP: Duration = Duration::from_millis(500);
+/// A client backs off for up to 1.2 s, so equal errors this close together share an entry.
+const BURST_GAP: Duration = Duration::from_millis(1_500);
 /// The number of recent entries that are searched for an equal error.
 const INTERLEAVED_MAX: usize = 4;
 /// An error is named if it lasted at least this part of the time of the longest-lasting one.

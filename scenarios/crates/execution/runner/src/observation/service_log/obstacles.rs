@@ -3,6 +3,8 @@
 //! The first condition of a chain is enough on its own to block the client. A chain ends, or stays
 //! empty, where the observed state does not show the reason.
 
+use std::cmp::Ordering;
+
 use broker::config::broker_key_default;
 use broker::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use history::kafka::{KafkaState, ObservedKafkaClient, ObservedPartition, PartitionKey};
@@ -14,7 +16,7 @@ use report::condition::{Absence, AbsentNode, Condition, NamedSetting};
 use report::run::Symptom;
 use world::NodeId;
 
-use super::quorums::{Quorum, count_voters};
+use super::quorums::{Quorum, count_voters, is_stalled};
 use crate::deploy::Deployment;
 use crate::observation::cluster_view::SimWorldQuery;
 
@@ -57,7 +59,9 @@ impl Question<'_> {
             (symptom, Some(key)) => self.why_no_fetch(client, key, symptom),
             (_, None) => self.why_no_transaction_coordinator(client).or_else(|| {
                 let topic = client.topic.as_deref()?;
-                let is_missing = !self.kafka().topic_exists(topic);
+                // Otherwise the topic may be missing because the client cannot ask for it.
+                let creates = self.common_setting("auto.create.topics.enable")?;
+                let is_missing = creates.value == "false" && !self.kafka().topic_exists(topic);
                 is_missing.then(|| vec![Condition::NoTopic { topic: topic.to_owned() }])
             }),
         }
@@ -144,8 +148,8 @@ impl Question<'_> {
             let setting = self.replication_factor_of(topic)?;
             let is_short = live < setting.value.parse().ok()?;
             is_short.then(|| vec![Condition::TooFewBrokers { live, setting }])
-        });
-        Some(because(Condition::NoTopic { topic: topic.to_owned() }, reasons.unwrap_or_default()))
+        })?;
+        Some(because(Condition::NoTopic { topic: topic.to_owned() }, reasons))
     }
 
     /// Follows the checks of `Partition.appendRecordsToLeader` and `maybeIncrementLeaderHW`.
@@ -322,19 +326,34 @@ impl Question<'_> {
                 .migration
                 .as_ref()
                 .is_some_and(|migration| migration.zk_brokers.contains(&node));
+        // A leader that cannot write may have expired the session without storing that.
+        let leader = self.metadata_quorum().leader(self.deployment);
         if !self.is_silent(node)
+            || leader.is_some_and(|leader| self.deployment.has_stalled_metadata_disk(leader))
             || !kafka.is_id_registered(kafka.broker_on(node)?.id)
             || has_two_sessions
         {
             return None;
         }
         let setting = match kafka.metadata_owner() {
-            MetadataOwner::ZooKeeper => self.setting(node, "zookeeper.session.timeout.ms"),
+            MetadataOwner::ZooKeeper => self.zookeeper_session_timeout(node),
             MetadataOwner::KRaft => {
                 self.setting(kafka.controller_node()?, "broker.session.timeout.ms")
             }
         };
         Some(vec![Condition::SessionAlive { node: self.name_of(node), setting: setting? }])
+    }
+
+    /// ZooKeeper keeps the requested timeout within its limits (`processConnectRequest`).
+    fn zookeeper_session_timeout(&self, node: NodeId) -> Option<NamedSetting> {
+        let requested = self.setting(node, "zookeeper.session.timeout.ms")?;
+        let granted = self.kafka().broker_on(node)?.zk_session_timeout_ms;
+        let name = match granted.cmp(&requested.value.parse().ok()?) {
+            Ordering::Equal => return Some(requested),
+            Ordering::Less => "maxSessionTimeout",
+            Ordering::Greater => "minSessionTimeout",
+        };
+        (granted > 0).then(|| NamedSetting { name, value: granted.to_string(), origin: None })
     }
 
     fn why_no_controller(&self) -> Option<Chain> {
@@ -356,10 +375,10 @@ impl Question<'_> {
     }
 
     fn why_no_quorum_leader(&self, quorum: Quorum) -> Option<Chain> {
-        if quorum.leader(self.deployment).is_some() {
+        let voters = count_voters(quorum, None, self.deployment)?;
+        if quorum.leader(self.deployment).is_some() && !is_stalled(&voters, self.deployment) {
             return None;
         }
-        let voters = count_voters(quorum, None, self.deployment)?;
         let (quorum, connected) = (quorum.kind(), voters.connected);
         if voters.has_majority() {
             return Some(vec![Condition::NoQuorumLeader { quorum }]);
@@ -463,6 +482,10 @@ impl Question<'_> {
             TRANSACTION_STATE => "transaction.state.log.replication.factor",
             _ => return None,
         };
+        self.common_setting(name)
+    }
+
+    fn common_setting(&self, name: &'static str) -> Option<NamedSetting> {
         let mut all = self.kafka().brokers.iter().filter_map(|of| self.setting(of.node, name));
         let first = all.next()?;
         all.all(|other| other.value == first.value).then_some(first)

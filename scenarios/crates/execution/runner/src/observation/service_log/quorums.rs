@@ -106,11 +106,7 @@ impl QuorumLog {
                 self.first_started_at = now;
             }
 
-            // A leader keeps its followers for a while even if their disks cannot store
-            // anything.
-            if !voters.could_elect
-                && nodes.iter().any(|node| deployment.has_stalled_metadata_disk(*node))
-            {
+            if is_stalled(&voters, deployment) {
                 leader = None;
             }
             self.note_voters(quorum, voters, leader.is_some(), now, deployment);
@@ -284,6 +280,12 @@ impl QuorumLog {
             impact.separate_ensembles = ensembles;
         }
     }
+}
+
+/// A leader keeps its followers for a while even if their disks cannot store anything.
+pub(super) fn is_stalled(voters: &VoterCounts, deployment: &Deployment) -> bool {
+    let mut nodes = voters.nodes.iter().map(|name| deployment.nodes[name]);
+    !voters.could_elect && nodes.any(|node| deployment.has_stalled_metadata_disk(node))
 }
 
 fn is_less_healthy(a: &VoterCounts, b: &VoterCounts) -> bool {
