@@ -168,6 +168,7 @@ fn failure_of_all_runs(batch: &Batch) -> ScenarioFailure {
     let mut text =
         format!("{}  {}  seeds {first} to {last}\n", batch.verdict().word(), scenario.name);
     text.extend(batch.results_of_all_runs().iter().map(|result| format!("{}\n", result.message)));
+    text.extend(batch.totals.saved_runs.iter().map(|difference| format!("{difference}.\n")));
     ScenarioFailure::new(kind, text + &help + "\n")
 }
 
