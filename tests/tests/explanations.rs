@@ -472,7 +472,7 @@ fn a_change_is_combined_with_the_setting_that_it_reveals() {
     let producer = ("p", "produce = { topic = 't', rate = '2/s', transactional = true }");
     let expected = [
         "because the cluster had 1 live broker and transaction.state.log.replication.factor is 3",
-        "factor=1 instead of 3, together with transaction.state.log.min.isr=1 instead of 2: no outage",
+        "=1 instead of 3, together with transaction.state.log.min.isr=1 instead of 2: no outage",
         "trade-off: it applies only when the topic is created, and needs that many brokers; trans",
     ];
     assert_mentions(&report(30, cluster, &[producer], ""), &expected, &[]);

@@ -227,6 +227,10 @@ fn measure(subject: &Value, run: &Value, other: &Value) -> f64 {
             ("outages", &["client"])
         }
         "outage" => ("outages", &["group", "topic"]),
+        "slowness" if run["impact"]["slow_periods"][index(position)]["group"].is_null() => {
+            ("slow_periods", &["client"])
+        }
+        "slowness" => ("slow_periods", &["group", "topic"]),
         "quorum-outage" => ("quorum_outages", &["kind"]),
         "controller-outage" => ("controller_outages", &[]),
         "partition" => ("partitions", &["partition"]),
@@ -238,8 +242,12 @@ fn measure(subject: &Value, run: &Value, other: &Value) -> f64 {
         other => panic!("unknown subject {other}"),
     };
     let own = &run["impact"][key][index(position)];
-    let similar =
-        list(&impact[key]).iter().filter(|one| identity.iter().all(|key| one[key] == own[key]));
+    // Slowness that has become an outage has not gone away.
+    let worse = if kind == "slowness" { list(&impact["outages"]) } else { &[] };
+    let similar = list(&impact[key])
+        .iter()
+        .chain(worse)
+        .filter(|one| identity.iter().all(|key| one[key] == own[key]));
     match kind.as_str() {
         "failed-operation" => similar.count() as f64,
         "node-failure" => {

@@ -40,12 +40,12 @@ pub fn cause_rows(run: &Run, diagnoses: &[Diagnosis], limit: usize) -> Vec<Row> 
     rows
 }
 
-/// The longest phase of each diagnosis, or all of them.
+/// The main phases of each diagnosis, or all of them.
 fn chain_rows(run: &Run, diagnoses: &[Diagnosis], has_all_phases: bool) -> Vec<Row> {
     let mut shown: Vec<(&Diagnosis, &Phase)> = Vec::new();
     for diagnosis in diagnoses {
-        let longest = diagnosis.longest_phase(run);
-        for phase in diagnosis.phases.iter().filter(|it| has_all_phases || Some(*it) == longest) {
+        let main = diagnosis.main_phases(run);
+        for phase in diagnosis.phases.iter().filter(|it| has_all_phases || main.contains(it)) {
             let is_repeated = shown.iter().any(|(_, other)| {
                 other.chain == phase.chain && other.period.overlaps(phase.period)
             });
@@ -119,7 +119,7 @@ fn select_events<'d>(
 /// Whether a diagnosis is about a lost quorum that another's chain explains.
 fn is_in_a_chain(diagnosis: &Diagnosis, all: &[Diagnosis], run: &Run) -> bool {
     matches!(diagnosis.subject, Subject::Incident(IncidentKind::QuorumOutage, _))
-        && all.iter().filter_map(|other| other.longest_phase(run)).any(|phase| {
+        && all.iter().flat_map(|other| other.main_phases(run)).any(|phase| {
             phase.has_root()
                 && phase.period.overlaps(diagnosis.subject.period(run))
                 && phase.chain.iter().any(|link| matches!(link, Condition::NoQuorum { .. }))

@@ -5,8 +5,8 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::impact::QuorumKind;
 use crate::origin::Origin;
+use crate::quorum::QuorumKind;
 use crate::style::{first_names, pluralize};
 use crate::time::Period;
 

@@ -8,7 +8,6 @@ use serde::Serialize;
 use crate::change::Change;
 use crate::condition::Phase;
 use crate::impact::NodeFailure;
-use crate::run::Run;
 pub use crate::subject::{Amount, Subject};
 use crate::time::seconds;
 
@@ -35,7 +34,7 @@ pub struct Diagnosis {
 }
 
 /// The result of re-running the scenario with steps removed. Steps are indices into
-/// [`Run::steps`].
+/// [`Run::steps`](crate::run::Run::steps).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -54,7 +53,7 @@ pub enum Cause {
 /// A step without which the subject is smaller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct CausingStep {
-    /// An index into [`Run::steps`].
+    /// An index into [`Run::steps`](crate::run::Run::steps).
     pub step: usize,
     /// The size of the subject without the step.
     pub left: Amount,
@@ -138,14 +137,6 @@ impl Diagnosis {
             chain: Vec::new(),
             experiments: Vec::new(),
         }
-    }
-
-    /// The longest phase, unless it is less than a quarter of the subject and so does not describe
-    /// it.
-    pub fn longest_phase(&self, run: &Run) -> Option<&Phase> {
-        let length = |phase: &&Phase| phase.period.length(run.end());
-        let longest = self.phases.iter().rev().max_by_key(length);
-        longest.filter(|phase| 4 * length(phase) >= self.subject.period(run).length(run.end()))
     }
 
     /// The indices of the causing steps, with the most direct cause first.

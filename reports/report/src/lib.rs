@@ -41,6 +41,8 @@ pub mod not_simulated;
 #[warn(missing_docs)]
 pub mod origin;
 mod outage;
+#[warn(missing_docs)]
+mod quorum;
 pub mod recording;
 #[warn(missing_docs)]
 pub mod replay;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::condition::Phase;
+use crate::diagnosis::Diagnosis;
 use crate::impact::QuorumOutage;
 use crate::incident::{Incident, IncidentKind, IncidentSubject, moment};
 use crate::rule::Rule;
@@ -168,6 +169,14 @@ impl Subject {
             Self::RedeliveredRecords => impact.redelivered,
             _ => unreachable!("the other subjects are violations and incidents"),
         })
+    }
+}
+
+impl Diagnosis {
+    /// The phases that describe the subject, because each lasts for at least a quarter of it.
+    pub fn main_phases(&self, run: &Run) -> Vec<&Phase> {
+        let whole = self.subject.period(run).length(run.end());
+        self.phases.iter().filter(|phase| 4 * phase.period.length(run.end()) >= whole).collect()
     }
 }
 

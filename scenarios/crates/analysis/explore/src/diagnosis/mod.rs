@@ -58,11 +58,13 @@ fn explain(subject: Subject, reruns: &mut Reruns<'_>) -> Diagnosis {
     diagnosis
 }
 
-/// Whether the chains cover most of the subject, and the longest ends at a fault or a setting.
+/// Whether the main phases cover half of the subject, and each ends at a fault or a setting.
 fn is_explained_by_phases(diagnosis: &Diagnosis, run: &Run) -> bool {
-    let periods = diagnosis.phases.iter().map(|phase| phase.period).collect();
-    diagnosis.longest_phase(run).is_some_and(Phase::has_root)
-        && 2 * covered_time(periods, run.end()) >= diagnosis.subject.period(run).length(run.end())
+    let phases = diagnosis.main_phases(run);
+    let covered = covered_time(phases.iter().map(|phase| phase.period).collect(), run.end());
+    !phases.is_empty()
+        && phases.into_iter().all(Phase::has_root)
+        && 2 * covered >= diagnosis.subject.period(run).length(run.end())
 }
 
 /// Fills in [`Run::diagnoses`] for `subjects`, of which the first is searched most thoroughly. This

@@ -49,8 +49,8 @@ impl KafkaState {
         }
     }
 
-    /// Changes the assignments of a client's group with `rebalance`. A member that loses a partition
-    /// with unread records keeps waiting for the group, so that the rebalance ends no outage.
+    /// Changes the assignments of a client's group with `rebalance`. A member that loses a
+    /// partition with unread records keeps waiting for the group, so that no outage ends.
     pub(super) fn reassign(&mut self, client: usize, rebalance: impl FnOnce(&mut Self)) {
         let Some(reader) = self.group_reader_of(client) else { return rebalance(self) };
         let mut backlogs = Vec::new();

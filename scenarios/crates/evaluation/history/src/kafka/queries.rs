@@ -258,8 +258,8 @@ impl KafkaState {
             || offset.is_some_and(|offset| self.broker(at.broker).metadata_offset >= offset)
     }
 
-    /// The number of committed or acknowledged records in a leaderless partition that no replica has
-    /// any more. Other losses are detected when a leader is elected.
+    /// The number of committed or acknowledged records in a leaderless partition that no replica
+    /// has any more. Other losses are detected when a leader is elected.
     pub(super) fn records_without_copy(&self, partition: &ObservedPartition) -> u64 {
         if partition.confirmed_leader.is_some() {
             return 0;

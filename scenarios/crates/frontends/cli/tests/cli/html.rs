@@ -33,18 +33,17 @@ fn a_report_shows_the_outage_its_causes_and_mitigations() {
     15.0 s: no quorum for 57 s: down to 1 of 3 voters, 2 needed; no leader or topic could change
     25.0 s: no controller for 65 s, so no partition could fail over
     25.0 s: orders-0 had no working leader for 65 s
-    25.0 s: consumer c1 stalled on orders-0 for 66 s (disconnected)
-    25.0 s: producer p1 stalled on orders-0 for 66 s
+    25.0 s: consumer c1 stalled on orders-0 for 66 s (connection refused)
+    25.0 s: producer p1 stalled on orders-0 for 66 s (connection refused)
     records: 2,935 acknowledged, none lost or duplicated
     Cause
+    from 26 s to 70 s, kafka-1 was down and no other broker led orders-0,
+    because ZooKeeper was down to 1 of 3 voters,
+    because zk-2 and zk-3 were down
+    from 72 s to 90 s, kafka-1 was down and no other broker led orders-0,
+    because the session of kafka-1 had not expired: zookeeper.session.timeout.ms is 18000
     15.0 s: kill zk-3, zk-2 (step `zk-down`); without it: outage of c1 lasts 16 s instead of 66 s, no quorum loss
-    15.0 s: zk-1 gives up its role: the connection to the leader was closed
     25.0 s: kill kafka-1 (step `down`); without it: no outage of c1
-    70.0 s: start zk-2
-    71.5 s: zk-2 becomes the leader of epoch 2 and serves clients (zxid 0x100000044)
-    90.0 s: zk-2 expires the session of kafka-1: no heartbeat for 18462 ms (timeout 18000 ms)
-    90.0 s: kafka-3 becomes the controller (epoch 2)
-    90.0 s: kafka-3 elects broker 3 as leader of orders-0 (epoch 2, ISR [3,2]): clean election
     Verified mitigation
     5 ZooKeeper servers instead of 3: outage of c1 lasts 16 s instead of 66 s, no quorum loss
     trade-off: new voters need their own hosts and zones, and slow down writes
