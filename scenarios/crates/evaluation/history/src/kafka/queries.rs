@@ -291,8 +291,8 @@ impl KafkaState {
         u64::try_from(partition.committed.end().0 - kept.0).unwrap_or(0)
     }
 
-    /// [`Self::records_without_copy`] for each topic, including deleted topics. A topic may appear
-    /// several times.
+    /// The number of committed or acknowledged records with no surviving replica, for each topic,
+    /// including deleted topics. A topic may appear several times.
     pub fn losses_without_copy(&self) -> impl Iterator<Item = (&str, u64)> {
         let current = self
             .partitions
