@@ -194,6 +194,9 @@ fn only_a_successor_on_the_same_topic_replaces_a_fenced_producer() {
     let verdict = |second: &str| run(cluster, &[first, second], "", "max-outage = '10s'").verdict;
     assert_eq!(verdict(&second), Verdict::Pass);
     assert_eq!(verdict(&second.replace("'t'", "'u'")), Verdict::Fail);
+    let pipeline = "{ id = 'q', start = '20s', consume = { topic = 't', group-id = 'g', \
+                    output = { topic = 'u', transactional-id = 'x' } } }";
+    assert_eq!(verdict(pipeline), Verdict::Fail);
 }
 
 #[test]
@@ -204,4 +207,36 @@ fn a_transaction_that_times_out_excuses_no_wait() {
     let run = run(KRAFT, &[stuck, PRODUCER, reader], "", "max-outage = '20s'");
     let mut outages = run.impact.outages.iter();
     assert!(outages.any(|outage| outage.client == "c" && outage.is_rejected), "{}", report(&run));
+}
+
+#[test]
+fn a_transaction_that_commits_on_schedule_is_no_outage_even_across_a_rebalance() {
+    let member = MEMBER.replace("'g'", "'g', isolation-level = 'read_committed'");
+    let second = member.replace("'c'", "'a', start = '50s'");
+    for times in ["commit-after = '30s'", "commit-after = '5s', transaction-timeout = '5s'"] {
+        let producer = PRODUCER.replace("'1/s'", &format!("'2/s', transactional = true, {times}"));
+        let run = run(KRAFT, &[&producer, &member, &second], "", "");
+        let mut outages = run.impact.outages.iter();
+        let is_late =
+            outages.any(|outage| outage.client != "p" && run.length_of(outage).as_secs() > 4);
+        assert!(!is_late, "{}", report(&run));
+    }
+}
+
+#[test]
+fn a_deletion_in_zookeeper_neither_loses_records_nor_hides_a_loss() {
+    let cluster = KRAFT.replace("controllers = 1\nbrokers = 3", "zookeeper = 1\nbrokers = 4");
+    let producer = "{ id = 'p', produce = { topic = 't', rate = '5/s', acks = 1, batches = 100 } }";
+    let lost = |steps: &str| {
+        let steps = format!(
+            "{{ at = '10s', do = 'stop', nodes = 'kafka-2, kafka-3' }}, \
+             {{ at = '50s', do = 'delete-topic', topic = 't' }}, {steps}"
+        );
+        run(&cluster, &[producer], &steps, "").impact.lost_records()
+    };
+    assert_eq!(lost(""), 0);
+    let wipe = "{ at = '25s', do = 'wipe', nodes = 'kafka-1' }";
+    assert!((55..=70).contains(&lost(wipe)));
+    let start = "{ at = '70s', do = 'start', nodes = 'kafka-1, kafka-2, kafka-3' }";
+    assert_eq!(lost(&format!("{wipe}, {start}")), lost(wipe));
 }

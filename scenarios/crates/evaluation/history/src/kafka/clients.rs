@@ -64,7 +64,7 @@ pub struct ObservedClientConfig {
     /// A consumer's `fetch.max.wait.ms`.
     fetch_wait: Duration,
     /// The topic that the client writes to transactionally, and how long each transaction stays
-    /// open. `None` if the transactions time out instead.
+    /// open. `None` if the transactions are certain to time out instead.
     transactions: Option<(Arc<str>, Duration)>,
     pub protocol: GroupProtocol,
     /// A group member's `heartbeat.interval.ms`.
@@ -237,7 +237,8 @@ impl ObservedKafkaClient {
             && (&self.group, &self.config.instance_id) == (&other.group, &other.config.instance_id)
     }
 
-    pub(super) fn new(node: NodeId, config: &ClientConfig) -> Self {
+    /// `abort_interval` is how often coordinators look for transactions that have timed out.
+    pub(super) fn new(node: NodeId, config: &ClientConfig, abort_interval: Duration) -> Self {
         let (producer, consumer) = match &config.kind {
             ClientKind::Producer(producer) => (Some(producer), None),
             ClientKind::Consumer(consumer) => (consumer.output.as_deref(), Some(consumer)),
@@ -259,7 +260,7 @@ impl ObservedKafkaClient {
                 .unwrap_or_default(),
             fetch_wait: consumer.map(|consumer| consumer.fetch_wait_max).unwrap_or_default(),
             transactions: producer
-                .zip(transactions.filter(|each| each.duration < each.timeout))
+                .zip(transactions.filter(|each| each.duration < each.timeout + abort_interval))
                 .map(|(producer, each)| (producer.topic.clone(), each.duration + producer.linger)),
             protocol: group.map(|group| group.protocol.clone()).unwrap_or_default(),
             heartbeat_interval: group.map(|group| group.heartbeat_interval).unwrap_or_default(),
@@ -436,7 +437,12 @@ impl ObservedKafkaClient {
         let owned = self.consumer.partitions.iter().filter(|(key, _)| self.reads(**key));
         let backlogs = owned.filter_map(|(key, partition)| {
             let (_, since) = partition.oldest_unread()?;
-            Some((*key, since.max(self.waits.last_progress_at(key.index())).min(now)))
+            let since = since.max(self.waits.last_progress_at(key.index())).min(now);
+            // Records in a transaction that is still on schedule have not been work so far.
+            let allowance = self.waits.transaction_time;
+            let is_on_schedule =
+                allowance > Duration::ZERO && now <= since + allowance + OUTAGE_MIN;
+            Some((*key, if is_on_schedule { now } else { since }))
         });
         backlogs.collect()
     }

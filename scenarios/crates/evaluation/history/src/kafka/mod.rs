@@ -193,6 +193,8 @@ pub struct RecordLosses {
     /// The number of records that had no surviving replica when their topic was deleted, keyed by
     /// topic.
     before_deletion: SortedMap<Arc<str>, u64>,
+    /// The same for the deletions that ZooKeeper lists as requested, and that may be refused.
+    before_requested_deletion: SortedMap<Arc<str>, u64>,
     /// The number of committed records in each topic that disappeared because of metadata loss.
     pub with_metadata: SortedMap<Arc<str>, u64>,
     on_leaders: Vec<LostRecords>,
@@ -247,7 +249,8 @@ impl KafkaState {
             ClientKey(u16::try_from(self.clients.len()).expect("the client count fits in a u16"));
         self.set_role(node, NodeRole::Client(key));
 
-        let mut client = ObservedKafkaClient::new(node, config);
+        let mut client =
+            ObservedKafkaClient::new(node, config, self.limits.transaction_abort_interval);
         if let ClientKind::Consumer(consumer) = &config.kind {
             let new = Reader::new(&config.id, consumer);
             // The members of a group share one reader for each topic.
@@ -773,11 +776,12 @@ impl KafkaState {
     }
 
     /// Records that a client is about to exit with an error. The exit does not count as an outage
-    /// if the client was fenced by a successor that works on the same topic.
+    /// if the client was fenced by a successor that writes, or else reads, the same topic.
     pub fn client_crashes(&mut self, node: NodeId, now: Instant) {
         let NodeRole::Client(key) = self.role_of(node) else { return };
-        let topic = &self.client(key).topic;
-        if topic.is_some() && !self.successors(node).any(|successor| successor.topic == *topic) {
+        let last_topic = |of: &ObservedKafkaClient| of.output_topic.clone().or(of.topic.clone());
+        let topic = last_topic(self.client(key));
+        if topic.is_some() && !self.successors(node).any(|other| last_topic(other) == topic) {
             self.clients[usize::from(key.0)].crashes(now);
         }
     }

@@ -294,11 +294,14 @@ impl KafkaState {
     /// The number of committed or acknowledged records with no surviving replica, for each topic,
     /// including deleted topics. A topic may appear several times.
     pub fn losses_without_copy(&self) -> impl Iterator<Item = (&str, u64)> {
-        let current = self
-            .partitions
-            .iter()
-            .map(|partition| (&*partition.name.topic, self.records_without_copy(partition)));
-        let deleted = self.lost.before_deletion.iter().map(|(topic, lost)| (&**topic, *lost));
+        // Once a deletion is requested, brokers are meant to drop their replicas.
+        let is_requested = |topic: &str| self.topics_to_be_deleted.contains(topic);
+        let kept = self.partitions.iter().filter(move |of| !is_requested(&of.name.topic));
+        let current = kept.map(|of| (&*of.name.topic, self.records_without_copy(of)));
+        let requested = self.lost.before_requested_deletion.iter();
+        let requested = requested.filter(move |(topic, _)| is_requested(topic));
+        let deleted = self.lost.before_deletion.iter().chain(requested);
+        let deleted = deleted.map(|(topic, lost)| (&**topic, *lost));
         current.chain(deleted).filter(|(_, lost)| *lost > 0)
     }
 

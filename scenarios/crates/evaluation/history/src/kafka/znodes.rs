@@ -240,6 +240,11 @@ impl KafkaState {
                 }
             }
             KafkaZnode::Deletion(topic) => {
+                if !self.topics_to_be_deleted.contains(topic) {
+                    let partitions = self.partitions.iter().filter(|of| *of.name.topic == *topic);
+                    let lost = partitions.map(|of| self.records_without_copy(of)).sum();
+                    self.lost.before_requested_deletion.insert(topic.into(), lost);
+                }
                 self.topics_to_be_deleted.insert(topic.into());
                 self.topology_version += 1;
             }
@@ -274,6 +279,11 @@ impl KafkaState {
             }
             KafkaZnode::Deletion(topic) => {
                 self.topics_to_be_deleted.remove(topic);
+                if let Some(lost) = self.lost.before_requested_deletion.remove(topic)
+                    && !self.topic_exists(topic)
+                {
+                    *self.lost.before_deletion.entry(topic.into()).or_default() += lost;
+                }
                 self.topology_version += 1;
                 self.changes.push(StateChange::TopicDeletionCompleted(topic.into()));
             }
