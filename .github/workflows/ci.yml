@@ -33,7 +33,7 @@ jobs:
         check: ${{ fromJSON(needs.select.outputs.checks) }}
     runs-on: ubuntu-latest
     # The oldest Rust that we support (`rust-version` in Cargo.toml), on Debian, as root.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
@@ -42,13 +42,21 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.27"
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: mamba-org/setup-micromamba@v2
       - run: |
           git config --global --add safe.directory "$PWD"
           rustup component add clippy rustfmt
-          apt-get update -qq
-          apt-get install -y -qq python3-venv
       - run: .ci/run ${{ matrix.check }}
 
   newest-rust:

@@ -21,8 +21,8 @@ jobs:
       - name: The tag is the version
         run: grep -x "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - run: |
-          rustup toolchain install --profile minimal 1.95
-          rustup default 1.95
+          rustup toolchain install --profile minimal 1.100
+          rustup default 1.100
           pipx install 'maturin>=1.9,<2'
       - run: .ci/package --profile dist
       - uses: actions/upload-artifact@v4

@@ -22,7 +22,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
       - run: rustup update stable && rustup target add wasm32-unknown-unknown
       - run: cargo install --locked mdbook@0.5.2
       - run: npm ci --prefix reports/page

@@ -11,7 +11,7 @@ use crate::id::{Uuid, is_same_name};
 use crate::varint::read_unsigned;
 
 /// The partitions of a message. Most messages are about one partition, which needs no allocation.
-pub type Partitions<P> = SmallVec<[P; 1]>;
+pub type Partitions<P> = SmallVec<P, 1>;
 
 /// A partition in a message. Its topic has a name or an id, depending on the version (KIP-516).
 pub(crate) trait OfTopic: Default {

@@ -3,14 +3,14 @@
   <parent>
     <groupId>org.springframework.boot</groupId>
     <artifactId>spring-boot-starter-parent</artifactId>
-    <version>3.5.6</version>
+    <version>4.2.1</version>
     <relativePath/>
   </parent>
   <groupId>rehearsal</groupId>
   <artifactId>inventory</artifactId>
   <version>0</version>
   <properties>
-    <java.version>17</java.version>
+    <java.version>25</java.version>
   </properties>
   <dependencies>
     <dependency>
@@ -18,11 +18,11 @@
       <artifactId>spring-boot-starter-jdbc</artifactId>
     </dependency>
     <dependency>
-      <groupId>org.springframework.kafka</groupId>
-      <artifactId>spring-kafka</artifactId>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-kafka</artifactId>
     </dependency>
     <dependency>
-      <groupId>com.fasterxml.jackson.core</groupId>
+      <groupId>tools.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
     </dependency>
     <dependency>

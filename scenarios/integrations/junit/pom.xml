@@ -1,19 +1,18 @@
-<!-- The JUnit 5 extension. See README.md. -->
+<!-- The JUnit extension. See README.md. -->
 <project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>rehearsal</groupId>
   <artifactId>rehearsal-junit</artifactId>
   <version>0.3.0</version>
   <properties>
-    <maven.compiler.source>17</maven.compiler.source>
-    <maven.compiler.target>17</maven.compiler.target>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   <dependencies>
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter-api</artifactId>
-      <version>5.13.4</version>
+      <version>6.1.3</version>
       <scope>provided</scope>
     </dependency>
   </dependencies>
@@ -21,7 +20,7 @@
     <plugins>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
-        <version>3.5.4</version>
+        <version>3.7.0</version>
       </plugin>
     </plugins>
   </build>

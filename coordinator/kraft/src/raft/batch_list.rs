@@ -21,12 +21,12 @@ impl BatchBlock {
         let parts: Vec<&[u8]> = batches.iter().map(|batch| &*batch.bytes).collect();
         Self {
             end: batches.last().expect("a block is not empty").end(),
-            compressed: lz4_flex::compress_prepend_size(&parts.concat()).as_slice().into(),
+            compressed: lz4_flex::block::compress_prepend_size(&parts.concat()).as_slice().into(),
         }
     }
 
     fn batches(&self) -> impl Iterator<Item = EncodedBatch> {
-        let bytes = lz4_flex::decompress_size_prepended(&self.compressed);
+        let bytes = lz4_flex::block::decompress_size_prepended(&self.compressed);
         let mut bytes = Bytes::from(bytes.expect("the block was compressed by `new`"));
         std::iter::from_fn(move || EncodedBatch::split_from(&mut bytes))
     }

@@ -145,9 +145,9 @@ pub fn generate_password(session: SessionId) -> [u8; 16] {
     const MASK: u64 = (1 << 48) - 1;
     let mut state = ((session.0 ^ SECRET) as u64 ^ MULTIPLIER) & MASK;
     let mut bytes = [0; 16];
-    for word in bytes.chunks_exact_mut(4) {
+    for word in bytes.as_chunks_mut().0 {
         state = state.wrapping_mul(MULTIPLIER).wrapping_add(0xB) & MASK;
-        word.copy_from_slice(&((state >> 16) as u32).to_le_bytes());
+        *word = ((state >> 16) as u32).to_le_bytes();
     }
     bytes
 }

@@ -61,7 +61,7 @@ impl<'c> ClusterProbe<'c> {
                     RaftRole::Follower => ControllerState::Observer,
                     _ => ControllerState::Leaderless,
                 };
-                elections.insert(node.to_owned(), (state, ElectionState::clone(election)));
+                elections.insert(node.to_owned(), (state, **election));
             }
         };
         let mut observer = RunObserver { on_event: Some(&mut on_event), ..RunObserver::default() };

@@ -33,7 +33,7 @@ const LOGGER: &str = "slf4j-simple";
 const SLF4J_VERSION: &str = "1.7.36";
 const OTHER_LOGGERS: [&str; 4] = ["slf4j-log4j12", "slf4j-reload4j", "log4j-slf4j", "logback-"];
 
-const ASM_VERSION: &str = "9.8";
+const ASM_VERSION: &str = "9.11.1";
 /// The file name of the class path entry that must also be passed to `-javaagent`.
 pub const AGENT_JAR: &str = "rehearsal-stall-agent.jar";
 

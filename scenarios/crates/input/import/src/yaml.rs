@@ -177,24 +177,24 @@ pub fn parse(text: &str, base: usize) -> Result<Vec<Rc<YamlNode>>, YamlError> {
             .map_err(|error| yaml_error(tree.offset(*error.marker()), &error.kind().to_string()))?;
         let span = tree.range(&span);
         match event {
-            Event::Scalar(text, style, anchor, tag) => {
-                let plain = style == ScalarStyle::Plain;
+            Event::Scalar { value: text, style, anchor_id: anchor, tag, .. } => {
+                let plain = matches!(style, ScalarStyle::Plain { .. });
                 let value = YamlValue::Scalar { text: text.into_owned(), plain };
                 tree.complete(value, span, NodeProperties::new(false, anchor, tag.as_deref()))?;
             }
-            Event::SequenceStart(style, anchor, tag) => {
+            Event::SequenceStart { style, anchor_id: anchor, tag, .. } => {
                 let is_flow = style == StructureStyle::Flow;
                 let properties = NodeProperties::new(is_flow, anchor, tag.as_deref());
                 tree.open(span, properties, YamlValue::List(Vec::new()));
             }
-            Event::MappingStart(style, anchor, tag) => {
+            Event::MappingStart { style, anchor_id: anchor, tag, .. } => {
                 let is_flow = style == StructureStyle::Flow;
                 let properties = NodeProperties::new(is_flow, anchor, tag.as_deref());
                 tree.open(span, properties, YamlValue::Map(Vec::new()));
             }
-            Event::SequenceEnd | Event::MappingEnd => tree.close(span)?,
-            Event::Alias(id) => tree.alias(id, span)?,
-            Event::DocumentEnd => {
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => tree.close(span)?,
+            Event::Alias { anchor_id, .. } => tree.alias(anchor_id, span)?,
+            Event::DocumentEnd { .. } => {
                 if let Some(root) = tree.root.take()
                     && !root.is_null()
                 {

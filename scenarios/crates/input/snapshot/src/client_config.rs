@@ -132,7 +132,7 @@ pub fn jaas_options(config: &str) -> BTreeMap<String, String> {
     }
 
     // Skip the module name and `required`.
-    tokens.chunks_exact(2).skip(1).map(|pair| (pair[0].clone(), pair[1].clone())).collect()
+    tokens.as_chunks().0.iter().skip(1).map(|[key, value]| (key.clone(), value.clone())).collect()
 }
 
 #[cfg(test)]

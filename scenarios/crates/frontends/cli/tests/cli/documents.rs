@@ -252,7 +252,7 @@ fn each_headline_figure_stands_in_one_page() {
     let parts = Vec::from_iter(readme.split("**"));
     assert!(parts.len() > 1);
     let pages = manual();
-    for pair in parts.chunks_exact(2) {
+    for pair in parts.as_chunks::<2>().0 {
         let link = pair[0].rsplit("](").next().and_then(|rest| rest.split(')').next());
         let with_figure = pages.iter().filter(|(_, page)| page.prose.contains(pair[1]));
         let paths = Vec::from_iter(with_figure.map(|(path, _)| path.as_str()));

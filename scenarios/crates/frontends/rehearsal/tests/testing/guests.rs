@@ -25,7 +25,7 @@ fn failure_of(builder: Builder) -> String {
 #[test]
 fn all_tasks_are_killed_and_paused_with_their_node() -> Result<(), ScenarioError> {
     async fn beat() {
-        for number in 1.. {
+        for number in 1..=u32::MAX {
             shared(|beats: &mut Vec<(u32, u128)>| beats.push((number, now().as_millis())));
             time::sleep(secs(2)).await;
         }

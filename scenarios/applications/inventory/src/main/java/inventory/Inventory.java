@@ -14,7 +14,7 @@ import org.springframework.dao.DataAccessException;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.kafka.annotation.KafkaListener;
 import org.springframework.kafka.listener.DefaultErrorHandler;
-import org.springframework.kafka.support.converter.JsonMessageConverter;
+import org.springframework.kafka.support.converter.JacksonJsonMessageConverter;
 import org.springframework.util.backoff.FixedBackOff;
 
 @SpringBootApplication
@@ -53,7 +53,7 @@ public class Inventory {
     }
 
     @Bean
-    static JsonMessageConverter converter() {
-        return new JsonMessageConverter();
+    static JacksonJsonMessageConverter converter() {
+        return new JacksonJsonMessageConverter();
     }
 }
