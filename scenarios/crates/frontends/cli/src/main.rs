@@ -175,6 +175,8 @@ fn command_line() -> clap::Command {
 }
 
 fn main() -> ExitCode {
+    // By default, freed memory is kept for a second, which raises the peak of a long run.
+    mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, 10);
     completions::complete_if_requested(Cli::command);
     let words: Vec<OsString> = std::env::args_os().collect();
     // Arguments after `--` belong to the program under test.
