@@ -409,7 +409,8 @@ impl RunningPeer {
 
     fn begin(&mut self, next: NextRole, cx: &mut Cx) {
         match next {
-            // `SyncRequestProcessor.shutdown` waits until its queue has been written.
+            // `SyncRequestProcessor.shutdown` waits until its queue has been written, and the
+            // thread that runs elections also writes the epochs (`QuorumPeer.setAcceptedEpoch`).
             NextRole::Looking if self.server.db.storage.has_queued_operations() => {
                 self.next_role = Some((cx.now() + SHUTDOWN_POLL_INTERVAL, next));
             }

@@ -303,9 +303,9 @@ impl Storage {
         self.txn_log.last_synced_zxid()
     }
 
-    /// Whether any operation, such as an append, is still waiting for the disk.
+    /// Whether an append, an epoch or another operation is still waiting for the disk.
     pub fn has_queued_operations(&self) -> bool {
-        !self.pending_ops.is_empty()
+        !self.pending_ops.is_empty() || !self.epoch_files.is_idle()
     }
 
     fn process_pending_ops(&mut self, cx: &mut Cx) {
