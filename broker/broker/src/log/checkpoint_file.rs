@@ -67,13 +67,21 @@ pub(super) fn parse_offsets(text: &[u8]) -> Vec<(TopicPartition, Offset)> {
 #[derive(Clone, Debug)]
 pub(super) struct CheckpointFile {
     path: String,
+    syncs_directory: bool,
     in_progress: Option<(AtomicFileWrite, Option<BrokerEvent>)>,
     queued: Option<(Bytes, Option<BrokerEvent>)>,
 }
 
 impl CheckpointFile {
     pub fn new(path: String) -> Self {
-        Self { path, in_progress: None, queued: None }
+        Self { path, syncs_directory: false, in_progress: None, queued: None }
+    }
+
+    /// Makes later replacements durable once they are complete. Kafka always does that
+    /// (`Utils.atomicMoveWithFallback`). The model leaves it to the disk's next sync, except where
+    /// recovery could not repair an outdated file.
+    pub fn sync_renames(&mut self) {
+        self.syncs_directory = true;
     }
 
     /// Replaces the content. `event` is emitted when the new content is in place. After an error,
@@ -119,7 +127,7 @@ impl CheckpointFile {
                     running
                 }
                 (None, Some((content, event))) => {
-                    (AtomicFileWrite::new(self.path.clone(), content, false), event)
+                    (AtomicFileWrite::new(self.path.clone(), content, self.syncs_directory), event)
                 }
                 (None, None) => return Ok(()),
             };

@@ -100,6 +100,12 @@ impl LeaderEpochCache {
         checkpoint_file::format_lines(lines)
     }
 
+    /// After a truncation, epochs can begin below the checkpointed recovery point, where recovery
+    /// does not look for them.
+    pub fn log_truncated(&mut self) {
+        self.file.sync_renames();
+    }
+
     /// Replaces the file.
     pub fn write(&mut self, cx: &mut BrokerContext<'_>) -> Result<(), DiskError> {
         self.file.replace(self.to_bytes(), None, cx)

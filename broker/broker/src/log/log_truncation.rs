@@ -161,6 +161,7 @@ impl Log {
         }
         self.sync_segments(self.segments.len(), end, cx);
         self.manager_work.truncated = true;
+        self.leader_epoch_cache.log_truncated();
         self.truncate_leader_epochs(cx);
         self.producer_state_manager.truncate_to(end);
         self.delete_producer_snapshots(|offset| offset > end, cx);
