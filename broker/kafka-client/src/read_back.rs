@@ -202,8 +202,9 @@ impl ReadBack {
             Call::DescribeTopics => m::MetadataRequest::default().with_topics(None).into(),
             Call::ListGroups => m::ListGroupsRequest::default().into(),
             Call::FetchOffsets(group) => {
-                let request = m::OffsetFetchRequest::default().with_topics(None);
-                request.with_group_id(m::GroupId(text(group))).into()
+                // An offset is outdated while a committed transaction awaits its marker.
+                let request = m::OffsetFetchRequest::default().with_require_stable(true);
+                request.with_topics(None).with_group_id(m::GroupId(text(group))).into()
             }
             Call::DescribeConfigs => {
                 let topics = self.contents.topics.values().take(1).flat_map(SortedMap::keys);
@@ -355,6 +356,8 @@ impl ReadBack {
         }
         let offsets = self.contents.offsets.entry(group).or_default();
         for topic in &response.topics {
+            let mut partitions = topic.partitions.iter();
+            self.contents.has_all_groups &= partitions.all(|it| it.error_code == error::NONE);
             for partition_response in
                 topic.partitions.iter().filter(|partition| partition.committed_offset >= 0)
             {
