@@ -10,7 +10,7 @@ use history::kafka::{
     ZkState,
 };
 use kafka_client::Command;
-use kafka_wire::id::{BrokerEpoch, ControllerEpoch, TopicPartition};
+use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, TopicPartition};
 use kraft::controller::BrokerIds;
 use locales::{Message, message};
 use machine::{Duration, Instant, SortedMap};
@@ -53,7 +53,7 @@ declare_invariant! {
     CommandEffects {
         id: AdminCommandTakesEffect,
         rule: "A successful admin command is reflected in the metadata.",
-        subscription: Kafka(CommandStarted(..) | CommandSucceeded(_)),
+        subscription: Kafka(CommandStarted(..) | CommandSucceeded(_) | ReassignmentStarted { .. }),
         exemptions: [ForeignBrokers],
         exempt_during: [LostMetadata],
     }
@@ -63,7 +63,7 @@ declare_invariant! {
 pub struct CommandEffects {
     unacknowledged: Vec<StartedCommand>,
     /// The reassignments that succeeded, but took long enough to have been sent twice.
-    repeatable: Vec<StartedCommand>,
+    repeatable: Vec<Arc<Command>>,
 }
 
 /// A quicker command is taken not to have met a request timeout.
@@ -111,6 +111,20 @@ impl Invariant for CommandEffects {
                     skip,
                 });
             }
+            StateChange::ReassignmentStarted { at, target, .. } => {
+                let name = &kafka.partition(*at).name;
+                if !self.repeatable.iter().any(|earlier| asks_for(earlier, name, target)) {
+                    return;
+                }
+                for started in &mut self.unacknowledged {
+                    if changed_topic(&started.command) == Some(&name.topic)
+                        && matches!(*started.command, Command::ReassignPartitions { .. })
+                        && !asks_for(&started.command, name, target)
+                    {
+                        started.skip.get_or_insert(ExemptionReason::ConcurrentCommand);
+                    }
+                }
+            }
             StateChange::CommandSucceeded(client) => {
                 let index =
                     self.unacknowledged.iter().rposition(|started| started.client == *client);
@@ -118,19 +132,15 @@ impl Invariant for CommandEffects {
                     return;
                 };
                 cx.mark_evaluated_if(started.skip.is_none());
-                let missing = started.missing_effect(kafka);
-                let is_undone =
-                    self.repeatable.iter().any(|earlier| started.is_undone_by(earlier, kafka));
-                let skip = started.skip.or(is_undone.then_some(ExemptionReason::ConcurrentCommand));
                 if matches!(*started.command, Command::ReassignPartitions { .. })
                     && cx.state.now.duration_since(started.at) > RETRY_TIME_MIN
                 {
-                    self.repeatable.push(started);
+                    self.repeatable.push(started.command.clone());
                 }
-                let Some((what, partition)) = missing else { return };
+                let Some((what, partition)) = started.missing_effect(kafka) else { return };
 
                 let who = &kafka.client(*client).name;
-                if let Some(reason) = skip {
+                if let Some(reason) = started.skip {
                     cx.skips(who, &[(true, reason)]);
                     return;
                 }
@@ -156,14 +166,17 @@ fn changed_topic(command: &Command) -> Option<&str> {
     }
 }
 
-impl StartedCommand {
-    /// Whether an earlier reassignment is in effect instead of this one.
-    fn is_undone_by(&self, earlier: &Self, kafka: &KafkaState) -> bool {
-        matches!(*self.command, Command::ReassignPartitions { .. })
-            && changed_topic(&self.command) == changed_topic(&earlier.command)
-            && earlier.missing_effect(kafka).is_none()
-    }
+/// Whether a command reassigns this partition to these replicas.
+fn asks_for(command: &Command, name: &TopicPartition, target: &[BrokerId]) -> bool {
+    let Command::ReassignPartitions { replicas, .. } = command else { return false };
+    let is_target = |wanted: &Vec<i32>| target.iter().map(|id| &id.0).eq(wanted);
+    changed_topic(command) == Some(&name.topic)
+        && replicas.iter().any(|(number, wanted)| {
+            *number == name.partition && wanted.as_ref().is_some_and(is_target)
+        })
+}
 
+impl StartedCommand {
     fn missing_effect(&self, kafka: &KafkaState) -> Option<(Message, Option<TopicPartition>)> {
         let topic = changed_topic(&self.command)?;
         let before = &self.before;
