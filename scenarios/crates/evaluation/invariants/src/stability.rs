@@ -3,25 +3,44 @@
 
 use history::kafka::{BrokerKey, KafkaState, ObservedPartition, ObservedReplica};
 use history::{History, WorldQuery};
+use kafka_wire::id::LeaderEpoch;
 use machine::{Duration, Instant, SortedMap};
 use world::NodeId;
+use zookeeper::id::Epoch;
 
 /// Tracks how long each node has been available, meaning healthy and connected to the quorum and
 /// the controller.
 ///
 /// A fault affects only the timers of its own node or link and of the partitions with a replica
 /// there. A brief fault pauses a timer. The timer resets only when Kafka's own timeouts do: after a
-/// process restart, a fault long enough to expire a session, or a change of quorum leader or
-/// controller.
+/// process restart, a fault long enough to expire a session, or an election of a quorum leader or
+/// a controller.
 #[derive(Debug, Default)]
 pub struct StabilityTracker {
     nodes: SortedMap<NodeId, AvailabilityClock>,
     /// The links between available brokers, limited to links that have had a fault.
     links: SortedMap<(NodeId, NodeId), AvailabilityClock>,
-    quorum_leader: Option<NodeId>,
+    quorum_leader: Option<Term>,
     controller: Option<NodeId>,
     /// When the quorum leader or the controller last changed.
     led_since: Instant,
+}
+
+/// A quorum leader's time in office. Every session starts afresh in the next one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Term {
+    /// With the process's incarnation, because a standalone server has no epochs.
+    ZooKeeper(NodeId, u64, Epoch),
+    KRaft(LeaderEpoch),
+}
+
+impl Term {
+    fn of(leader: NodeId, state: &History) -> Option<Self> {
+        match state.servers.get(&leader) {
+            Some(server) => Some(Self::ZooKeeper(leader, server.incarnation, server.current_epoch)),
+            None => Some(Self::KRaft(state.raft.replica(leader)?.epoch)),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -80,8 +99,9 @@ impl StabilityTracker {
         let now = state.now;
         let leader = state.quorum_leader(world);
         let controller = kafka.controller_node();
-        if leader.is_some() && leader != self.quorum_leader {
-            self.quorum_leader = leader;
+        let term = leader.and_then(|leader| Term::of(leader, state));
+        if term.is_some() && term != self.quorum_leader {
+            self.quorum_leader = term;
             self.led_since = now;
         }
         if controller.is_some() && controller != self.controller {
