@@ -434,6 +434,11 @@ impl Invariant for HealthyMemberStays {
             }
             GroupEvent::EpochBumped { epoch, .. } => {
                 self.epochs.insert(group.clone(), epoch);
+                // A new coordinator repeats the epochs that its predecessor had not committed.
+                let earlier = self.epochs_at_deletion.values_mut();
+                for at_deletion in earlier.filter_map(|epochs| epochs.get_mut(group)) {
+                    *at_deletion = (epoch - 1).min(*at_deletion);
+                }
             }
             GroupEvent::HeartbeatAcceptedWhileLoading => {
                 self.misled_at.insert(group.clone(), cx.state.now);
