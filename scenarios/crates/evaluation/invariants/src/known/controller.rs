@@ -5,7 +5,7 @@ use std::sync::Arc;
 use broker::event::{BrokerEvent, ControlRejection, StateChangeReason};
 use history::kafka::{Assignment, ObservedPartition, ReplicaRole, StateChange};
 use history::{KafkaState, MetadataOwner};
-use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, TopicPartition};
+use kafka_wire::id::{BrokerEpoch, BrokerId, ControllerEpoch, TopicPartition};
 use machine::SortedMap;
 use scenario::known_issue::KnownIssue;
 
@@ -13,18 +13,11 @@ use scenario::known_issue::KnownIssue;
 pub(super) struct ControllerCauses {
     /// The brokers whose startup a controller detected most recently.
     started: Vec<BrokerId>,
-    /// Leaders whose partitions were reassigned to other brokers.
-    removed_leaders: SortedMap<(TopicPartition, BrokerId), RemovedLeader>,
+    /// The replicas that reassignments have removed, each with the channel on which StopReplica
+    /// should have reached it, or `None` if its broker was not registered.
+    removed_replicas: SortedMap<(TopicPartition, BrokerId), Option<Channel>>,
     partition_increases: Vec<UnconditionalIncrease>,
     config_reads: SortedMap<Arc<str>, ConfigRead>,
-}
-
-#[derive(Debug)]
-struct RemovedLeader {
-    leader_epoch: LeaderEpoch,
-    /// The channel on which StopReplica should have reached the leader, or `None` if the leader was
-    /// not registered.
-    channel: Option<Channel>,
 }
 
 type Channel = (ControllerEpoch, Option<BrokerEpoch>);
@@ -133,12 +126,9 @@ impl ControllerCauses {
             StateChange::AssignmentChanged { topic, was, now } if has_zookeeper(kafka) => {
                 for ((number, old), new) in was.iter().zip(now.values()) {
                     let name = TopicPartition::new(topic.clone(), *number);
+                    self.removed_replicas.retain(|(of, id), _| *of != name || !new.contains(id));
                     for id in old.iter().filter(|id| !new.contains(id)) {
-                        if let Some(leader_epoch) = leads_in(*id, &name, kafka) {
-                            let channel = channel_to(*id, kafka);
-                            let removed = RemovedLeader { leader_epoch, channel };
-                            self.removed_leaders.insert((name.clone(), *id), removed);
-                        }
+                        self.removed_replicas.insert((name.clone(), *id), channel_to(*id, kafka));
                     }
                 }
                 let mut increases = self.partition_increases.iter();
@@ -162,9 +152,9 @@ impl ControllerCauses {
         kafka: &KafkaState,
     ) -> Option<KnownIssue> {
         let is_stray = |leader @ (name, id): &(TopicPartition, BrokerId)| {
-            self.removed_leaders.get(leader).is_some_and(|removed| {
-                leads_in(*id, name, kafka) == Some(removed.leader_epoch)
-                    && (removed.channel.is_none() || removed.channel != channel_to(*id, kafka))
+            self.removed_replicas.get(leader).is_some_and(|channel| {
+                is_leading(*id, name, kafka)
+                    && (channel.is_none() || *channel != channel_to(*id, kafka))
             })
         };
         leaders.iter().any(is_stray).then_some(KnownIssue::StrayLeader)
@@ -195,11 +185,11 @@ fn has_zookeeper(kafka: &KafkaState) -> bool {
     kafka.metadata_owner() == MetadataOwner::ZooKeeper
 }
 
-/// Returns the epoch in which a broker considers itself the leader, if any.
-fn leads_in(id: BrokerId, name: &TopicPartition, kafka: &KafkaState) -> Option<LeaderEpoch> {
-    let partition = kafka.find_partition(&name.topic, name.partition)?;
-    let replica = partition.replica(kafka.broker_by_id(id)?)?;
-    if replica.role == ReplicaRole::Leading { Some(replica.epoch) } else { None }
+/// Whether a broker considers itself the leader.
+fn is_leading(id: BrokerId, name: &TopicPartition, kafka: &KafkaState) -> bool {
+    let node = kafka.node_of(id);
+    let replica = node.and_then(|node| kafka.replica_on(node, &name.topic, name.partition));
+    replica.is_some_and(|replica| replica.role == ReplicaRole::Leading)
 }
 
 fn channel_to(id: BrokerId, kafka: &KafkaState) -> Option<Channel> {

@@ -64,16 +64,21 @@ impl TransactionCauses {
             {
                 Some(KnownIssue::MarkerSkipped)
             }
-            // An unregistered coordinator repeats the markers of an earlier transaction.
+            // A coordinator that has not started yet resumes an earlier transaction.
             BrokerEvent::TransactionStateChanged {
                 transactional_id,
-                state: TransactionState::Prepare(_),
+                producer,
+                state,
                 is_loaded: true,
                 ..
-            } if !kafka.broker_on(node)?.has_joined() => {
+            } if !kafka.broker_on(node)?.is_serving => {
                 let latest = kafka.transactions.ids.get(transactional_id)?;
-                (latest.state == TransactionState::Ongoing)
-                    .then_some(KnownIssue::UnregisteredBrokerLeads)
+                let repeats_marker = matches!(state, TransactionState::Prepare(_))
+                    && latest.state == TransactionState::Ongoing
+                    && !kafka.broker_on(node)?.has_joined();
+                let was = self.ids.get(transactional_id)?.producer;
+                let has_old_epoch = was.id == producer.id && producer.epoch < was.epoch;
+                (repeats_marker || has_old_epoch).then_some(KnownIssue::UnregisteredBrokerLeads)
             }
             _ => None,
         }
