@@ -1,9 +1,10 @@
 //! Tests the runs in `tests/corpus` that must pass, or that must not pass.
 
 use std::collections::BTreeSet;
+use std::fs;
 
 use report::run::Verdict;
-use tests::{corpus, problems, run_scenario, stem};
+use tests::{corpus, problems, root, run_scenario, run_source, stem};
 
 /// These runs simulate more than ten minutes each.
 const LONG: [&str; 3] = [
@@ -29,6 +30,62 @@ fn correct_runs_raise_no_alarm() {
 #[ignore = "full suite"]
 fn long_correct_runs_raise_no_alarm() {
     assert_no_false_alarm(|name| LONG.contains(&name));
+}
+
+/// What an invariant tolerates in these runs must not cover a bug in the same run.
+#[test]
+#[ignore = "full suite"]
+fn a_bug_beside_a_tolerated_behaviour_is_found() {
+    let cases = [
+        (
+            "paused-leader-completes-an-old-epoch",
+            206_650,
+            "skips-transaction-in-diff",
+            "committed-write-lost",
+        ),
+        (
+            "power-fails-just-after-a-truncation",
+            101_104,
+            "recovery-drops-last-batch",
+            "flushed-record-lost",
+        ),
+        (
+            "unclean-leader-is-never-confirmed",
+            304_085,
+            "answers-wrong-offset",
+            "idempotent-once-in-order",
+        ),
+        (
+            "deposed-leader-acknowledges-after-its-successor",
+            5_043_948,
+            "appends-repeated-batches",
+            "idempotent-once-in-order",
+        ),
+        ("resent-batch-is-revived", 2, "appends-repeated-batches", "idempotent-once-in-order"),
+        (
+            "last-fetch-arrives-after-a-power-loss",
+            9,
+            "admits-followers-early",
+            "isr-joined-too-early",
+        ),
+        (
+            "offset-commit-awaits-its-marker",
+            5_038_745,
+            "loads-no-offsets",
+            "group-commits-and-owners",
+        ),
+    ];
+    for (name, seed, bug, invariant) in cases {
+        let path = root().join(format!("tests/corpus/no-false-alarm/{name}.toml"));
+        let source = fs::read_to_string(path).expect("the scenario exists");
+        let system = if source.contains("\nbrokers ") { "kafka" } else { "zookeeper" };
+        let injected = format!("[cluster]\n{system}-mechanisms = {{ injected-bugs = ['{bug}'] }}");
+        let lines = source.lines().filter(|line| !line.starts_with("seed "));
+        let source = Vec::from_iter(lines).join("\n").replace("[cluster]", &injected);
+        let run = run_source(&source, name, seed);
+        let is_found = run.violations.iter().any(|violation| violation.invariant == invariant);
+        assert!(is_found, "{name}: {}", problems(&run));
+    }
 }
 
 /// Lists the verdict of each scenario, with its first violation of each invariant or else its

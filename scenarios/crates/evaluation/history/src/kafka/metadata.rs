@@ -9,7 +9,7 @@ use kafka_wire::id::{BrokerId, Offset, TopicPartition};
 use machine::{Instant, SortedMap};
 use report::impact::{LowestRedundancy, Redundancy};
 
-use super::{Assignment, BrokerKey, KafkaState, PartitionKey, StateChange};
+use super::{Assignment, BrokerKey, KafkaState, ObservedPartition, PartitionKey, StateChange};
 
 /// The system whose committed state is authoritative for brokers, topics and partition leaders.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -80,6 +80,19 @@ impl KafkaState {
         self.registrations.history.push((self.now, brokers));
     }
 
+    /// A follower's last fetch can add it to the ISR after its power has failed. Until the next
+    /// process registers, that is the same as losing records while in the ISR.
+    fn note_membership_of_dead_processes(&mut self, partition: PartitionKey) {
+        let ObservedPartition { isr, replicas, .. } = &mut self.partitions[partition.index()];
+        for member in isr.iter().filter(|key| !self.brokers[key.index()].has_joined()) {
+            if let Some(lost) =
+                replicas.get_mut(member.index()).and_then(|it| it.lost_range.as_mut())
+            {
+                lost.still_in_isr = true;
+            }
+        }
+    }
+
     /// Applies a new partition state. `is_eligible` means that the leader may be elected even if it
     /// was not in the ISR.
     pub(super) fn partition_state_changed(
@@ -109,8 +122,12 @@ impl KafkaState {
         let may_lose = (is_unclean || is_unclean_isr) && is_allowed;
         let was = observed.state_changed(now.clone(), leader, isr, may_lose);
         if let Some(leader) = leader.filter(|_| is_unclean && is_allowed) {
-            let intact_end = self.intact_end(self.partition(partition));
-            self.partitions[partition.index()].blame_disk_of(leader, intact_end);
+            for lost in self.lost_by_disks(self.partition(partition), leader) {
+                self.partitions[partition.index()].blame_disks(lost);
+            }
+        }
+        if self.metadata_owner() == MetadataOwner::KRaft {
+            self.note_membership_of_dead_processes(partition);
         }
         if is_unclean && let Some(was) = was.clone() {
             self.changes.push(StateChange::LedFromOutsideIsr { partition, was, now: now.clone() });

@@ -165,6 +165,8 @@ pub struct ObservedReplica {
     pub gaps_before_epochs: Vec<Range<Offset>>,
     /// The batches removed by the last truncation in this incarnation.
     truncated: Vec<BatchInfo>,
+    /// The epoch in which the replica last appended as the leader.
+    last_led_epoch: Option<LeaderEpoch>,
     /// The logs of the replicas that this broker has deleted, oldest first.
     deleted_logs: Vec<Batches>,
     compared: ComparisonCursor,
@@ -406,15 +408,10 @@ impl ObservedPartition {
         }
     }
 
-    /// Called after an unclean election. If the new leader had all committed records until its disk
-    /// lost some, no other choice would have saved those from `intact_end` on.
-    pub(super) fn blame_disk_of(&mut self, leader: BrokerKey, intact_end: Offset) {
-        let lost = self.replicas.get(leader.index()).and_then(|replica| replica.lost_range);
-        if let Some(lost) = lost.filter(|lost| lost.to >= self.committed.end())
-            && let Some(state) = &self.state
-        {
-            let from = lost.from.max(intact_end);
-            self.add_disk_loss(LostRange { from, ..lost }, state.leader_epoch);
+    /// Called after an unclean election, with records that no other choice would have saved.
+    pub(super) fn blame_disks(&mut self, lost: LostRange) {
+        if let Some(state) = &self.state {
+            self.add_disk_loss(lost, state.leader_epoch);
         }
     }
 
@@ -477,10 +474,22 @@ impl ObservedPartition {
         }
     }
 
-    /// Records that a leader other than the confirmed one committed records up to offset `to`.
-    pub(super) fn stale_leader_committed(&mut self, epoch: LeaderEpoch, to: Offset, now: Instant) {
-        for taint in self.taints.iter_mut().filter(|taint| epoch < taint.epoch) {
-            taint.offsets.end = taint.offsets.end.max(to);
+    /// Records that a leader other than the confirmed one committed the records at these offsets.
+    pub(super) fn stale_leader_committed(
+        &mut self,
+        leader: BrokerKey,
+        offsets: Range<Offset>,
+        now: Instant,
+    ) {
+        let ObservedReplica { log, epoch, .. } = &self.replicas[leader.index()];
+        for taint in self.taints.iter_mut().filter(|taint| *epoch < taint.epoch) {
+            // After two unclean elections, it may reuse offsets that the later leader has kept.
+            let mut batches = log.from_index(log.index_of(offsets.start)).iter();
+            let first_other = batches.find(|batch| !self.committed.has_records(batch));
+            if let Some(batch) = first_other.filter(|batch| batch.base_offset < offsets.end) {
+                taint.offsets.start = taint.offsets.start.min(batch.base_offset);
+            }
+            taint.offsets.end = taint.offsets.end.max(offsets.end);
             taint.until = now;
         }
     }
@@ -557,8 +566,8 @@ impl ObservedPartition {
         was.role
     }
 
-    /// Called when a response that waited for another partition acknowledges records of a replica
-    /// that was deleted meanwhile. Returns those that had been committed, and are already lost.
+    /// Called when a response that waited for a flush or for another partition acknowledges records
+    /// of a replica that was deleted meanwhile. Returns those that are already lost.
     pub(super) fn late_ack_sent(
         &mut self,
         broker: BrokerKey,
@@ -574,11 +583,17 @@ impl ObservedPartition {
         let batches = log.from_index(log.index_of(base)).iter();
         let mut lost = Vec::new();
         for batch in batches.take_while(|batch| batch.base_offset <= last) {
-            if !self.committed.mark_acked(batch, level)
-                && level.is_all()
-                && !self.committed_before_deletion.has_records(batch)
+            if self.committed.mark_acked(batch, level)
+                || self.committed_before_deletion.has_records(batch)
             {
-                lost.push(BatchInfo { acked: level, ..*batch });
+                continue;
+            }
+            let batch = BatchInfo { acked: level, ..*batch };
+            let leader = self.confirmed_leader.map(|leader| &self.replicas[leader.index()]);
+            if level.is_all() || leader.is_some_and(|leader| !leader.log.has_records(&batch)) {
+                lost.push(batch);
+            } else if self.state.is_some() {
+                self.acked_uncommitted.insert((batch.base_offset, batch.crc), batch);
             }
         }
         self.batches_lost(lost, false)
@@ -596,7 +611,9 @@ impl ObservedPartition {
         let leader = other_leader.unwrap_or(broker);
         let replica = &self.replicas[broker.index()];
 
-        if !level.is_all() && replica.role != ReplicaRole::Leading {
+        let has_own_batch =
+            replica.log.containing(base).is_some_and(|it| Some(it.epoch) == replica.last_led_epoch);
+        if !level.is_all() && replica.role != ReplicaRole::Leading && !has_own_batch {
             // The response was delayed by another partition's flush, and the broker has since
             // become a follower of this partition.
             let truncated =
@@ -799,6 +816,9 @@ impl ObservedPartition {
         let overwrites = batch.base_offset < replica.log.end();
         replica.log.push(batch);
         replica.max_log_end = replica.max_log_end.max(end);
+        if replica.role == ReplicaRole::Leading {
+            replica.last_led_epoch = Some(batch.epoch);
+        }
 
         // A leader's own appends do not replace what it lost. Its confirmation accounts for that.
         if replica.role != ReplicaRole::Leading || is_confirmed {
@@ -907,7 +927,7 @@ impl ObservedPartition {
         if how == DiskDamage::PowerLoss
             && (cleaned_before..found.end).contains(&base_offset)
             && found_epoch.is_some_and(|(found, _)| *found == epoch)
-            && replica.log.containing(base_offset).is_some_and(|batch| batch.epoch != epoch)
+            && replica.log.containing(base_offset).is_none_or(|batch| batch.epoch != epoch)
         {
             self.mark_lost_from(broker, how, base_offset);
             let log = &mut self.replica_mut(broker).log;

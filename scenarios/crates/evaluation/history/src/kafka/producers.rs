@@ -73,7 +73,8 @@ impl KafkaState {
                     self.transactional_batch_acked(producer, key);
                 }
 
-                let copies = self.copies_of_retried_batch(client, partition, number);
+                let [latest, earlier] = self.copies_of_retried_batch(client, partition, number);
+                let copies = (latest + earlier).max(1);
                 let is_lost = self.partition(partition).was_lost(base, *crc);
                 let previous = self.clients[index].last_acked(partition);
                 let client_state = &mut self.clients[index];
@@ -89,6 +90,7 @@ impl KafkaState {
                         crc: *crc,
                         is_idempotent: *idempotent,
                         copies,
+                        has_copy_in_each_epoch: (latest, earlier) == (1, 1),
                         previous,
                         overtaken_by,
                     };
@@ -114,22 +116,22 @@ impl KafkaState {
     }
 
     /// The number of times that a retried and acknowledged batch appears in the receiving broker's
-    /// log.
+    /// log: as it was last sent, and in an earlier producer epoch.
     fn copies_of_retried_batch(
         &mut self,
         client: ClientKey,
         partition: PartitionKey,
         number: u64,
-    ) -> u64 {
+    ) -> [u64; 2] {
         let pending = self.clients[usize::from(client.0)].pending_batch(partition, number);
-        let Some(pending) = pending.copied().filter(|batch| batch.attempts > 1) else { return 1 };
+        let Some(pending) = pending.copied().filter(|it| it.attempts > 1) else { return [1, 0] };
         let receiver = pending.last_sent.and_then(|(_, to)| self.broker_by_id(to));
         let replica = receiver.and_then(|broker| self.partition(partition).replica(broker));
-        let Some(replica) = replica else { return 1 };
+        let Some(replica) = replica else { return [1, 0] };
         let batches = replica.log.from_index(0).iter().rev().take(RETRY_SEARCH_MAX);
-        let copies =
-            batches.filter(|batch| batch.crc == pending.crc || batch.crc == pending.first_crc);
-        copies.count().max(1) as u64
+        let count = |crc| batches.clone().filter(|batch| batch.crc == crc).count() as u64;
+        let earlier = if pending.first_crc == pending.crc { 0 } else { count(pending.first_crc) };
+        [count(pending.crc), earlier]
     }
 
     /// Records a failed attempt to send a batch, and the broker's error if there is one.

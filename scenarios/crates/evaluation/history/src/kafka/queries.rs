@@ -10,7 +10,7 @@ use scenario::cluster_query::GroupMetric;
 use world::NodeId;
 
 use super::DiskDamage;
-use super::partition::{ObservedPartition, ObservedReplica};
+use super::partition::{LostRange, ObservedPartition, ObservedReplica};
 use super::readers::{ReadPartition, Reader, ReaderCounts};
 use super::{
     BatchKey, BatchOutcome, BrokerKey, ClientKey, KafkaState, MetadataOwner, NodeRole,
@@ -286,6 +286,40 @@ impl KafkaState {
         unwiped.map(|(_, replica)| replica)
     }
 
+    /// The committed records that are lost whichever replica is elected: those that `leader` has
+    /// lost and no intact disk has, and those that are on no disk at all.
+    pub(super) fn lost_by_disks(
+        &self,
+        partition: &ObservedPartition,
+        leader: BrokerKey,
+    ) -> Vec<LostRange> {
+        let end = partition.committed.end();
+        let own = partition.replicas.get(leader.index()).and_then(|replica| replica.lost_range);
+        let own = own
+            .filter(|lost| lost.to >= end)
+            .map(|lost| LostRange { from: lost.from.max(self.intact_end(partition)), ..lost });
+
+        let logs = self.unwiped_replicas(partition).map(|replica| replica.log.end());
+        let from = logs.max().unwrap_or_default();
+        let last_copy =
+            self.brokers.iter().zip(&partition.replicas).find_map(|(broker, replica)| {
+                // A wiped disk shows in the replica only once its broker has started.
+                let is_wiped = broker.damage_to(&partition.name) == DiskDamage::Wiped;
+                let wiped = is_wiped.then_some(LostRange {
+                    from,
+                    to: replica.log.end(),
+                    is_disk_corrupted: false,
+                    is_disk_replaced: true,
+                    still_in_isr: false,
+                });
+                wiped
+                    .into_iter()
+                    .chain(replica.lost_range)
+                    .find(|lost| from < end && end <= lost.to)
+            });
+        own.into_iter().chain(last_copy.map(|lost| LostRange { from, ..lost })).collect()
+    }
+
     /// The committed ones among [`Self::records_without_copy`].
     pub(super) fn committed_without_copy(&self, partition: &ObservedPartition) -> u64 {
         if partition.confirmed_leader.is_some() {
@@ -301,7 +335,11 @@ impl KafkaState {
     pub fn losses_without_copy(&self) -> impl Iterator<Item = (&str, u64)> {
         // Once a deletion is requested, brokers are meant to drop their replicas.
         let is_requested = |topic: &str| self.topics_to_be_deleted.contains(topic);
-        let kept = self.partitions.iter().filter(move |of| !is_requested(&of.name.topic));
+        // A broker that has not heard of a deletion yet may still acknowledge records.
+        let is_retired = |key| self.retired.by_topic_id.values().any(|retired| *retired == key);
+        let kept = self.partition_keys().filter(move |key| !is_retired(*key));
+        let kept = kept.map(|key| self.partition(key));
+        let kept = kept.filter(move |of| !is_requested(&of.name.topic));
         let current = kept.map(|of| (&*of.name.topic, self.records_without_copy(of)));
         let requested = self.lost.before_requested_deletion.iter();
         let requested = requested.filter(move |(topic, _)| is_requested(topic));

@@ -203,8 +203,7 @@ impl KafkaState {
                 let lost = partition.advance_committed(at.broker, to);
                 self.record_losses(at.partition, at.broker, lost);
             } else {
-                let epoch = partition.replicas[at.broker.index()].epoch;
-                partition.stale_leader_committed(epoch, to, self.now);
+                partition.stale_leader_committed(at.broker, was..to, self.now);
             }
         }
 

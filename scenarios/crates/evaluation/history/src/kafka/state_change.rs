@@ -334,6 +334,8 @@ pub struct ReceivedAck {
     pub is_idempotent: bool,
     /// The number of times that the batch appears in the leader's log.
     pub copies: u64,
+    /// Whether they are one copy from before the producer bumped its epoch, and one from after.
+    pub has_copy_in_each_epoch: bool,
     /// The previously acknowledged batch.
     pub previous: Option<BatchAck>,
     /// The highest number of a later batch that was acknowledged before this one.

@@ -130,6 +130,9 @@ declare_invariant! {
     /// order in which the batches were sent.
     ///
     /// Example bug: the leader appends a batch again when the producer retries it.
+    ///
+    /// A lost batch has no order. A producer that learns of a loss resends its next batch in a new
+    /// epoch, so that batch may be stored once in each.
     OnceInOrder {
         id: IdempotentOnceInOrder,
         rule: "An idempotent producer's records are stored exactly once and in order.",
@@ -146,7 +149,7 @@ impl Invariant for OnceInOrder {
             return;
         };
         cx.mark_evaluated_if(ack.is_idempotent);
-        if !ack.is_idempotent || *copies == 1 && !is_out_of_order(ack, cx) {
+        if !ack.is_idempotent || !is_duplicated(ack, cx) && !is_out_of_order(ack, cx) {
             return;
         }
 
@@ -162,8 +165,18 @@ impl Invariant for OnceInOrder {
     }
 }
 
+fn is_duplicated(ack: &ReceivedAck, cx: &mut InvariantContext<'_>) -> bool {
+    if ack.copies == 1 {
+        return false;
+    }
+    let partition = cx.state.kafka.partition(ack.batch.partition);
+    let follows_loss = ack.previous.is_some_and(|it| partition.was_lost(it.base, it.crc));
+    let is_resent = follows_loss && ack.has_copy_in_each_epoch;
+    !cx.skips(&partition.name, &[(is_resent, ExemptionReason::LostRecords)])
+}
+
 /// Returns `true` if a batch is out of order relative to the previously acknowledged batch, and
-/// that batch is still in the log.
+/// both are still in the log.
 fn is_out_of_order(ack: &ReceivedAck, cx: &mut InvariantContext<'_>) -> bool {
     let ReceivedAck { batch, previous, .. } = ack;
     let Some(BatchAck { number, base, crc }) = *previous else { return false };
@@ -175,8 +188,9 @@ fn is_out_of_order(ack: &ReceivedAck, cx: &mut InvariantContext<'_>) -> bool {
     let may_be_lost = partition
         .taints()
         .any(|taint| taint.until == Instant::NEVER && taint.offsets.contains(&base));
+    let is_lost = partition.was_lost(base, crc) || partition.was_lost(batch.base, ack.crc);
     let reasons = [
-        (partition.was_lost(base, crc) || may_be_lost, ExemptionReason::LostRecords),
+        (is_lost || may_be_lost, ExemptionReason::LostRecords),
         (base < partition.deleted_before, ExemptionReason::RemovedRecords),
         (!partition.is_of_this_topic(base, crc), ExemptionReason::DeletedTopic),
     ];

@@ -325,9 +325,21 @@ impl Invariant for JoiningReplicas {
         let running =
             partition.replica(joining).filter(|replica| replica.role != ReplicaRole::None);
         let epoch = running.map_or(leader.epoch, |replica| replica.epoch);
-        if epoch >= leader.epoch && partition.has_all_of(joining, leader, committed)
-            || cx.skips(&partition.name, &[(is_deleted, ExemptionReason::BeingRemoved)])
-        {
+        if epoch >= leader.epoch && partition.has_all_of(joining, leader, committed) {
+            return;
+        }
+        // In KRaft mode, the next process's registration takes the replica out of the ISR again.
+        let has_lost_since_fetch = kafka.metadata_owner() == MetadataOwner::KRaft
+            && !kafka.broker(joining).has_joined()
+            && partition
+                .replicas
+                .get(joining.index())
+                .is_some_and(|replica| replica.lost_range.is_some_and(|lost| lost.to >= committed));
+        let reasons = [
+            (is_deleted, ExemptionReason::BeingRemoved),
+            (has_lost_since_fetch, ExemptionReason::LostRecords),
+        ];
+        if cx.skips(&partition.name, &reasons) {
             return;
         }
 
