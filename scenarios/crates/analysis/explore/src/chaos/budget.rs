@@ -287,7 +287,7 @@ fn session_timeout(cluster: &Cluster) -> Duration {
 }
 
 /// The longest time that a node needs to stop, start and catch up.
-fn restart_time(cluster: &Cluster) -> Duration {
+pub(super) fn restart_time(cluster: &Cluster) -> Duration {
     let hardware = &cluster.hardware;
     let mut start_time = Duration::ZERO;
     for time in

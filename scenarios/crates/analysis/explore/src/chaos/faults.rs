@@ -16,10 +16,11 @@ use scenario::build::{
 };
 use scenario::chaos::ChaosFault;
 use scenario::client::{ClientEntry, ClientWorkload, KnownServers};
+use scenario::condition::Condition;
 use scenario::selector::{NodeState, QuorumName, Role, Selector};
 
 use super::aimed::{self, AimedFault, MakeStep};
-use super::{FIRST_FAULT_AT, LOST, Swarm, requests};
+use super::{FIRST_FAULT_AT, HEALED, LOST, Swarm, requests};
 
 /// The fault types used by [`FaultGenerator::maintenance_steps`].
 pub const MAINTENANCE_FAULTS: [ChaosFault; 6] = [
@@ -615,12 +616,13 @@ impl<'a> FaultGenerator<'a> {
         let step = match kind {
             ChaosFault::Kill => lasting(kill(target)),
             ChaosFault::Stop => lasting(stop(target)),
-            // ZooKeeper may not start after a torn write, which could leave no majority.
+            // ZooKeeper may not start after a torn write, so only one server of a run has them.
             ChaosFault::PowerLoss
                 if rng.random_ratio(1, 2)
                     && (is_broker
                         || self.cluster.is_kraft()
                         || servers.len() > 2
+                            && servers[self.swarm.seed as usize % servers.len()] == node
                             && remaining(servers, lost).count() == servers.len()) =>
             {
                 return vec![torn_tail(target).at(at), lasting(power_loss(destructible))];
@@ -704,7 +706,7 @@ impl<'a> FaultGenerator<'a> {
                 add_partitions(topic, declared + more).at(at).general()
             }
             ChaosFault::ReassignPartitions => {
-                return self.reassignment_steps(&mut rng, lost, at, lasts);
+                return self.reassignment_steps(number, &mut rng, lost, at, lasts);
             }
             ChaosFault::ClientFailure => match rng.choose(&self.swarm.coordinated_clients) {
                 Some(client) if rng.random_ratio(1, 3) => lasting(pause(Selector::node(client))),
@@ -828,6 +830,7 @@ impl<'a> FaultGenerator<'a> {
     /// Reassigns a partition to random replicas, without reducing the replication factor.
     fn reassignment_steps(
         &self,
+        number: usize,
         rng: &mut Rng,
         lost: &[String],
         at: Duration,
@@ -876,10 +879,13 @@ impl<'a> FaultGenerator<'a> {
             // A throttle that keeps replicas from catching up is raised in the recovery phase. Try
             // several times, because the tool may fail while a broker is still starting.
             let low = (self.bytes_per_second() / rng.between(1, 8)).max(1);
-            let mut steps = vec![start.clone().throttle(low).at(at).general(), verify];
+            let id = format!("throttled-{}", number + 1);
+            let mut steps = vec![start.clone().throttle(low).id(&id).at(at).general(), verify];
+            // A tool that waits for a connection can set the low throttle minutes later.
+            let is_due = Condition::done(&id).and(Condition::done(HEALED));
             for seconds in [5, 15, 25] {
-                let at = self.healed_at + Duration::from_secs(seconds);
-                steps.push(start.clone().throttle(throttle * 100).at(at).general());
+                let raise = start.clone().throttle(throttle * 100).when(is_due.clone());
+                steps.push(raise.after(Duration::from_secs(seconds)).general());
             }
             return steps;
         }

@@ -29,7 +29,7 @@ const SERVER_TIMEOUTS: [&str; 6] = [
 
 /// The time limit for the cluster to recover.
 pub(super) fn recovery_time(clients: &[ClientEntry], cluster: &Cluster) -> Duration {
-    let mut timeouts = Vec::new();
+    let mut timeouts = vec![super::budget::restart_time(cluster)];
     for node in cluster.kafka_nodes() {
         let values = SERVER_TIMEOUTS.iter().filter_map(|key| node.property(key));
         timeouts.extend(

@@ -78,9 +78,16 @@ fn resuming_keeps_every_earlier_row_and_runs_its_seed_again() {
 #[test]
 fn passes_of_another_revision_cannot_make_a_resumed_sweep_pass() {
     let copy = copy_of("0c08d7ab");
+    let never_recovers = "kafka-config = { 'replica.fetch.backoff.ms' = 600000 }";
+    replace(
+        &copy.path().join("sweep/slow-stop.toml"),
+        r#"broker-stop-time = "10m""#,
+        never_recovers,
+    );
+    fs::remove_file(copy.path().join("sweep/slow-stop.sqlite")).expect("the database exists");
     let exit_code = run_in(&copy, RESUME).code;
-    let all_pass = "DELETE FROM runs WHERE revision = 'unknown';
-        UPDATE runs SET result = json_set(result, '$.verdict', 'pass', '$.failures', json('[]'));";
+    let all_pass =
+        "UPDATE runs SET result = json_set(result, '$.verdict', 'pass', '$.failures', json('[]'))";
     open(copy.path()).execute_batch(all_pass).expect("the database is writable");
     assert_eq!(run_in(&copy, RESUME).code, Some(0), "the rows of this revision are reused");
     let other_revision = "UPDATE runs SET revision = 'other'";

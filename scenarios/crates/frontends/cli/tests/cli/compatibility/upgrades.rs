@@ -18,7 +18,7 @@ pub enum Change {
     Command(&'static str),
     /// The user's script expects this exit code instead.
     ExitCode(i32),
-    /// The old result was unsafe, and cannot be restored. Only this exit code is checked.
+    /// The old result was wrong, and cannot be restored. Only this exit code is checked.
     NewResult(i32),
 }
 
@@ -45,10 +45,7 @@ pub const UPGRADES: &[Upgrade] = &[
         release: "0c08d7ab",
         command: "sweep sweep/slow-stop.toml --seeds 1..5 --baseline sweep/baseline.txt --json",
         step: "Baselines of sweeps",
-        changes: &[
-            Change::Edit { file: "sweep/slow-stop.toml", old: r#"["stop"]"#, new: r#"["kill"]"# },
-            Change::Command("sweep sweep/slow-stop.toml --seeds 1..5 --json"),
-        ],
+        changes: &[Change::Command("sweep sweep/slow-stop.toml --seeds 1..5 --json")],
     },
     Upgrade {
         release: "92a7b0e8",
@@ -120,8 +117,15 @@ pub const UPGRADES: &[Upgrade] = &[
         release: "92a7b0e8",
         command: "sweep sweep/slow-stop.toml --seeds 1..5 --database sweep/slow-stop.sqlite --resume \
             --json",
-        step: "Sweeps",
-        changes: &[Change::ExitCode(5)],
+        step: "Slow restarts in sweeps",
+        changes: &[Change::NewResult(0)],
+    },
+    Upgrade {
+        release: "0c08d7ab",
+        command: "sweep sweep/slow-stop.toml --seeds 1..5 --database sweep/slow-stop.sqlite --resume \
+            --json",
+        step: "Slow restarts in sweeps",
+        changes: &[Change::NewResult(0)],
     },
     Upgrade {
         release: "92a7b0e8",
