@@ -52,6 +52,9 @@ pub struct Answer {
     pub already_down: Vec<String>,
     /// Whether the input files describe a degraded state that the runs cannot reproduce.
     pub ignores_state: bool,
+    /// Whether the result depends on defaults that stand in for unknown values.
+    #[serde(skip)]
+    pub(super) has_placeholders: bool,
     /// Acknowledged, lost and unavailable records.
     pub records: RecordCounts,
     /// The settings under which records were lost or are at risk.
@@ -215,6 +218,7 @@ impl Answer {
             assumptions: assumptions(cluster),
             already_down: experiment.down.clone().map(|(nodes, _)| nodes).unwrap_or_default(),
             ignores_state: !is_state_reproducible(cluster),
+            has_placeholders: false,
             records,
             loss_settings,
             quorum: None,

@@ -48,6 +48,7 @@ use kafka_client::event::KafkaClientEvent;
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{Duration, Instant, SortedMap};
 use render::{diagnosis_rows, incidents};
+use report::finding_code::FindingCode;
 use report::run::{Run, Verdict};
 use runner::{Case, RunObserver};
 use scenario::record;
@@ -130,7 +131,9 @@ pub fn answer(
     for outage in &mut run.impact.outages {
         outage.client = experiment.describe_client(&outage.client);
     }
-    if let Some(main) = run.diagnoses.first() {
+    answer.has_placeholders = answer.verdict == Verdict::Inconclusive
+        && cluster.findings.iter().any(|finding| finding.rule == FindingCode::UnknownValue);
+    if let Some(main) = run.diagnoses.first().filter(|_| !answer.has_placeholders) {
         answer.mitigations = main
             .mitigations()
             .map(|experiment| diagnosis_rows::experiment_text(experiment, main, &run))

@@ -58,6 +58,9 @@ impl Answer {
             );
         }
 
+        if self.has_placeholders {
+            parts.push("this result assumes Kafka's defaults for unknown values".to_owned());
+        }
         if !self.never_started.is_empty() {
             parts.push("some clients fail even before any node is lost".to_owned());
         }

@@ -109,10 +109,11 @@ impl BaselineCheck {
         let overloads =
             Vec::from_iter(tolerance.overloads().map(|found| found.description.clone()));
         let is_certain = new.iter().any(|weakness| {
-            !tolerance
-                .subjects
-                .iter()
-                .any(|subject| subject.is_placeholder && *subject.name == weakness.subject)
+            let is_lasting =
+                weakness.reject_writes + weakness.unreadable + weakness.lose_records > 0;
+            let mut placeholders = tolerance.subjects.iter().filter(|it| it.is_placeholder);
+            (is_lasting || !tolerance.has_unknown_timeouts)
+                && !placeholders.any(|subject| *subject.name == weakness.subject)
         });
         let verdict = Verdict::of(
             is_certain || !overloads.is_empty(),
@@ -168,8 +169,9 @@ impl BaselineCheck {
     }
 
     /// Describes a failure type that has no new weakness.
-    fn describe_survival(&self, column: &Column) -> String {
+    fn describe_survival(&self, column: &Column, tolerance: &ToleranceMatrix) -> String {
         let pause = match column.losses.iter().map(|loss| loss.longest_outage_ms).max() {
+            Some(1..) if tolerance.has_unknown_timeouts => "outages end by themselves".to_owned(),
             Some(ms @ 1..) => format!("outages last up to {}", seconds(ms)),
             _ => "no client sees an outage".to_owned(),
         };
@@ -215,7 +217,7 @@ impl BaselineCheck {
                 .collect();
             let counts = |name: &str| new.contains(name);
             let Some(which) = column.which(|loss| loss.impacts(&counts)) else {
-                document.push(Block::Detail(self.describe_survival(column).into()));
+                document.push(Block::Detail(self.describe_survival(column, tolerance).into()));
                 continue;
             };
 

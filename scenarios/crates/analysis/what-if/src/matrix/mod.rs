@@ -36,6 +36,9 @@ pub struct ToleranceMatrix {
     /// depends on a setting whose value is unknown.
     #[serde(rename = "verdict")]
     pub result: report::run::Verdict,
+    /// Whether the input leaves a timeout unknown, so that the outage lengths may not be real.
+    #[serde(skip)]
+    pub has_unknown_timeouts: bool,
     /// A short description, such as `3 controllers, 6 brokers (Kafka 4.1)`.
     pub cluster: String,
     /// How the nodes fail, such as `killed`.

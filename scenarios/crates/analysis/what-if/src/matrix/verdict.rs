@@ -476,6 +476,8 @@ impl ToleranceMatrix {
         let losses = format!("the loss of {}", alternatives(&losses));
         Some(if longest == 0 {
             losses
+        } else if self.has_unknown_timeouts {
+            format!("{losses}, with outages of unknown length")
         } else {
             format!("{losses}, with outages of up to {}", seconds(longest))
         })

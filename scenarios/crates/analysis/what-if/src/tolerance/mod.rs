@@ -19,7 +19,7 @@ mod tests;
 
 use std::path::Path;
 
-use cluster::{Cluster, Fact, PartitionState, Scope, Topic};
+use cluster::{Cluster, Fact, MIN_IN_SYNC, PartitionState, Scope, Topic, UNCLEAN_ELECTION};
 use explore::parallel::in_parallel;
 use kafka_wire::id::TopicPartition;
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
@@ -453,6 +453,9 @@ impl<'a> ToleranceAnalyzer<'a> {
 
         let mut assumptions = assumptions(cluster);
 
+        if has_unknown_timeouts(cluster) {
+            assumptions.push("the outage lengths use the defaults for unknown timeouts".to_owned());
+        }
         if columns.iter().any(|column| column.class.units.contains(&Unit::Machine)) {
             let text = "nodes run on separate machines unless the input files or `--host` specify \
                  otherwise";
@@ -460,7 +463,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         }
         let (mut subjects, rows) = tally.finish(&columns);
         for subject in &mut subjects {
-            subject.is_placeholder = self.is_placeholder(subject, cluster);
+            subject.is_placeholder = self.is_placeholder(subject, &topics, cluster);
         }
         if needed.keys().any(|kind| kind.how == FailureMode::Wipe) {
             not_simulated.insert(format!(
@@ -485,6 +488,7 @@ impl<'a> ToleranceAnalyzer<'a> {
             warnings: self.warnings(cluster),
             not_simulated: not_simulated.into_iter().collect(),
             assumptions,
+            has_unknown_timeouts: has_unknown_timeouts(cluster),
             result: Verdict::of(false, has_unknown_setting),
             inconclusive_reasons,
             runs: self.runs,
@@ -530,27 +534,35 @@ impl<'a> ToleranceAnalyzer<'a> {
         (texts, has_setting)
     }
 
-    /// Whether the number of a subject's replicas or voters only stands in for an unknown one.
-    fn is_placeholder(&self, subject: &MatrixSubject, cluster: &Cluster) -> bool {
-        let key = match subject.kind {
+    /// Whether a subject's voters, replicas, minimum ISR or election policy only stand in for
+    /// unknown ones.
+    fn is_placeholder(&self, subject: &MatrixSubject, topics: &[Topic], cluster: &Cluster) -> bool {
+        let (replicas, min_in_sync) = match subject.kind {
             SubjectKind::Metadata => return cluster.unknown(&Fact::Quorum).is_some(),
-            SubjectKind::Topic
-                if self
-                    .question
-                    .topic
-                    .as_ref()
-                    .is_some_and(|topic| topic.replication_factor.is_some()) =>
-            {
-                return false;
+            SubjectKind::Topic => ("default.replication.factor", MIN_IN_SYNC),
+            SubjectKind::Groups => ("offsets.topic.replication.factor", MIN_IN_SYNC),
+            SubjectKind::Transactions => {
+                ("transaction.state.log.replication.factor", "transaction.state.log.min.isr")
             }
-            SubjectKind::Topic => "default.replication.factor",
-            SubjectKind::Groups => "offsets.topic.replication.factor",
-            SubjectKind::Transactions => "transaction.state.log.replication.factor",
         };
-        subject.is_assumed
-            && cluster.brokers.iter().any(|node| {
+        let is_unknown = |key| {
+            let mut nodes = cluster.brokers.iter();
+            nodes.any(|node| {
                 node.property(key).is_none() && cluster.setting(node, key).known().is_err()
             })
+        };
+        let topic = topics.iter().find(|topic| topic.name == *subject.name);
+        let inherits = |key| topic.is_none_or(|topic| !topic.config.contains_key(key));
+        let has_chosen_replicas = subject.kind == SubjectKind::Topic
+            && self.question.topic.as_ref().is_some_and(|it| it.replication_factor.is_some());
+        // An assumed internal topic has a config of its own, which comes from the brokers.
+        let is_derived = subject.is_assumed && subject.kind == SubjectKind::Transactions;
+
+        subject.is_assumed && !has_chosen_replicas && is_unknown(replicas)
+            || subject.replication_factor > 1
+                && ((is_derived || inherits(MIN_IN_SYNC)) && is_unknown(min_in_sync)
+                    || inherits(UNCLEAN_ELECTION)
+                        && cluster.unknown(&Fact::Setting(UNCLEAN_ELECTION.to_owned())).is_some())
     }
 
     /// Simulates, in parallel, the needed cases that are not cached yet.
@@ -804,4 +816,15 @@ fn tolerance_nodes(cluster: &Cluster) -> Vec<MatrixNode> {
         });
     }
     nodes
+}
+
+fn has_unknown_timeouts(cluster: &Cluster) -> bool {
+    cluster.unknowns.iter().any(|unknown| match &unknown.fact {
+        Fact::Settings => true,
+        Fact::Setting(key) => {
+            let is_time = [".ms", "Time", "Timeout", "Limit"].iter().any(|end| key.ends_with(end));
+            is_time && cluster.may_affect_failures(key)
+        }
+        _ => false,
+    })
 }

@@ -198,6 +198,49 @@ fn what_if_states_nothing_about_unknown_replication() {
     );
 }
 
+/// Runs `what-if` on three brokers whose only unknown value is that of this variable.
+fn what_if_without(variable: &str, options: &[&str]) -> (Option<i32>, String) {
+    let broker = |id| {
+        format!(
+            "  kafka-{id}:
+    image: apache/kafka:4.1.0
+    environment:
+      KAFKA_NODE_ID: {id}
+      KAFKA_PROCESS_ROLES: broker,controller
+      KAFKA_LISTENERS: PLAINTEXT://:9092,CONTROLLER://:9093
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka-{id}:9092
+      KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
+      KAFKA_CONTROLLER_QUORUM_VOTERS: 1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093
+      {variable}: ${{UNSET}}\n"
+        )
+    };
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let file = &directory.path().join("compose.yml").display().to_string();
+    let text = format!("services:\n{}", [1, 2, 3].map(broker).concat());
+    std::fs::write(file, text).expect("the file is written");
+    let output = rehearsal(&[&["what-if", file, "--seed", "1"], options].concat());
+    (output.code, flat(&output))
+}
+
+#[test]
+#[ignore = "full suite"]
+fn what_if_presents_no_default_as_the_unknown_value() {
+    let (_, text) = what_if_without("KAFKA_MIN_INSYNC_REPLICAS", &["--topic", "orders:3:3"]);
+    assert_has(&text, &["how topic orders and consumer groups would fare"]);
+    let (_, text) = what_if_without("KAFKA_TRANSACTION_STATE_LOG_MIN_ISR", &[]);
+    assert_has(&text, &["how transactions would fare"]);
+
+    let timeout = "KAFKA_BROKER_SESSION_TIMEOUT_MS";
+    let (_, text) = what_if_without(timeout, &["--topic", "orders:3:3:2"]);
+    assert_has(&text, &["with outages of unknown length"]);
+    let gate = ["--topic", "orders:3:3:2", "--must-survive", "any broker", "--max-outage", "8s"];
+    assert_eq!(what_if_without(timeout, &gate).0, Some(2));
+
+    let (_, text) = what_if_without("KAFKA_DEFAULT_REPLICATION_FACTOR", &["--lose", "kafka-1"]);
+    assert_has(&text, &["assumes Kafka's defaults for unknown values"]);
+    assert!(!text.contains("mitigation"), "{text}");
+}
+
 #[test]
 #[ignore = "full suite"]
 fn a_failed_plan_leads_with_its_fix_and_its_runbook_stops() {
