@@ -135,7 +135,7 @@ fn replay_line(run: &Run) -> String {
 /// The verdict and its reasons, for a command whose output is about something else. Empty for a run
 /// that simply passed.
 pub fn verdict_and_reasons(run: &Run, style: &Style) -> String {
-    if run.verdict.is_pass() && run.difference_from_saved().is_none() {
+    if run.verdict.is_pass() && run.difference_from_saved().is_none() && caveats(run).is_empty() {
         return String::new();
     }
     let mut writer = TextReport::new(run, style);

@@ -45,6 +45,7 @@ pub fn bound(batch: &Batch) -> String {
 fn caveats(batch: &Batch) -> String {
     let counts = [
         (batch.totals.impact.runs_with_data_loss(), "lost records"),
+        (batch.totals.impact.unknown_losses, "may have lost records"),
         (batch.totals.passed_with_known, "passed despite a known issue"),
     ];
     let counts = counts.into_iter().filter(|(runs, _)| *runs > 0);

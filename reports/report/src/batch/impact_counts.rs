@@ -17,6 +17,8 @@ pub struct ImpactDigest {
     #[serde(default)]
     never_stored: u64,
     lost_old_data: bool,
+    #[serde(default)]
+    may_have_lost: bool,
     lost_metadata: bool,
     had_log_gap: bool,
     has_outage: bool,
@@ -40,6 +42,7 @@ impl From<&Impact> for ImpactDigest {
             lost: impact.data_losses().cloned().collect(),
             never_stored: impact.never_stored.values().sum(),
             lost_old_data: !impact.lost_old_data.is_empty(),
+            may_have_lost: impact.unknown_loss_text().is_some(),
             lost_metadata: impact.lost_metadata,
             had_log_gap: impact.had_log_gap,
             has_outage: !impact.outages.is_empty(),
@@ -91,6 +94,9 @@ pub struct ImpactCounts {
     data_loss: SeedCount,
     metadata_loss: SeedCount,
     log_gap: SeedCount,
+    /// The runs without a known loss whose records may be lost.
+    #[serde(skip)]
+    pub unknown_losses: u64,
     outage: SeedCount,
     lasting_outage: SeedCount,
     lasting_slowness: SeedCount,
@@ -105,6 +111,7 @@ pub struct ImpactCounts {
 impl ImpactCounts {
     pub fn add(&mut self, seed: u64, impact: &ImpactDigest) {
         self.data_loss.add_if(seed, impact.has_data_loss());
+        self.unknown_losses += u64::from(impact.may_have_lost && !impact.has_data_loss());
         self.metadata_loss.add_if(seed, impact.lost_metadata);
         self.log_gap.add_if(seed, impact.had_log_gap);
         self.outage.add_if(seed, impact.has_outage);

@@ -87,9 +87,10 @@ fn each_classic_weakness_gives_a_counterexample_with_one_fault() {
 #[test]
 #[ignore = "full suite"]
 fn an_unexplained_violation_has_its_own_exit_code_and_is_saved() {
-    // The broker needs longer to stop than the recovery phase lasts.
+    // After an error, a follower waits for longer than the recovery phase lasts.
     let slow = TEXTBOOK
-        .replace("combined = true", "brokers = 3\nbroker-stop-time = '10m'")
+        .replace("combined = true", "brokers = 3")
+        .replace("kafka-config = {", "kafka-config = { 'replica.fetch.backoff.ms' = 600000,")
         .replace("[cluster]", "chaos = { faults = ['stop'], nodes = 'kafka-1' }\n[cluster]")
         .replace("max-outage = '60s'", "");
     let (directory, swept) =
@@ -98,6 +99,27 @@ fn an_unexplained_violation_has_its_own_exit_code_and_is_saved() {
     let saved = swept.err.lines().find_map(|line| line.strip_prefix("  saved "));
     let replay = ["run", "--quiet", "--twice", saved.expect("the finding was saved")];
     assert_eq!(run(command(&replay).current_dir(&directory)).code, Some(1));
+}
+
+#[test]
+#[ignore = "full suite"]
+fn the_recovery_phase_waits_for_a_slow_shutdown() {
+    let slow = TEXTBOOK
+        .replace("combined = true", "brokers = 3\nbroker-stop-time = '3m'")
+        .replace("[cluster]", "chaos = { faults = ['stop'], nodes = 'kafka-1' }\n[cluster]")
+        .replace("max-outage = '60s'", "");
+    let (_directory, swept) = sweep(&slow, &["--seed", "5"]);
+    assert_eq!(swept.code, Some(0), "{}", swept.out);
+}
+
+#[test]
+#[ignore = "full suite"]
+fn the_verdict_line_of_every_command_mentions_a_loss() {
+    let lossy = "tests/corpus/no-false-alarm/resent-batch-is-revived.toml";
+    assert_has(&run(&mut command(&["explain", lossy])).out, &["PASS", "lost: "]);
+    let unknown = "tests/corpus/no-false-pass/all-replicas-lose-power.toml";
+    let both = run(&mut command(&["run", unknown, "--seeds", "1..2"]));
+    assert_has(&both.out, &["2 runs may have lost records"]);
 }
 
 #[test]
