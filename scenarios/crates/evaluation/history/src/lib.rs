@@ -566,8 +566,10 @@ impl History {
     pub fn process_fails(&mut self, node: NodeId, name: &str, reason: &str) {
         self.kafka.client_crashes(node, self.now);
         self.raft.process_fails(node, reason);
-        let is_reloading =
-            self.raft.replica(node).is_some_and(|replica| replica.is_reloading_own_files());
+        // This is how `KafkaServer.shutdown` answers a request to stop during the startup.
+        let was_stopped = reason.contains("is still starting up, cannot shut down");
+        let is_reloading = !was_stopped
+            && self.raft.replica(node).is_some_and(|replica| replica.is_reloading_own_files());
         if is_reloading || self.has_started(node) && !self.connecting_drivers.contains(&node) {
             self.crashes.push(ServerCrash {
                 node,

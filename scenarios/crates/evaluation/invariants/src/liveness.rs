@@ -724,7 +724,7 @@ impl Invariant for IsolatedServer {
             let config = &server.ensemble_config;
             let ticks = config.init_limit + config.sync_limit + 2;
             let limit = config.tick_time.saturating_mul(ticks * 3 / 2);
-            let condition = (node.0 as usize, 0);
+            let condition = (node.0 as usize, server.current_epoch.0 as usize);
             if cx.has_exceeded(condition, &server.name, limit, world.is_healthy(*node)) {
                 let name = &server.name;
                 cx.fail(message!("role-kept", "{name} {@problem} after {limit}"));

@@ -87,7 +87,7 @@ impl TransactionCauses {
     pub fn on_change(&mut self, change: &StateChange, kafka: &KafkaState) -> Option<KnownIssue> {
         match change {
             StateChange::TransactionStored(stored) => {
-                self.late_end(stored).or(self.forgotten_state(stored))
+                self.late_end(stored, kafka).or(self.forgotten_state(stored))
             }
             // The leader has mistaken a new batch for the retry of an old one.
             StateChange::AckReceived(ReceivedAck { batch, crc, .. }) if self.has_reused_epoch => {
@@ -110,8 +110,8 @@ impl TransactionCauses {
         }
     }
 
-    /// Detects that an abandoned EndTxn ends a transaction that its producer has not ended.
-    fn late_end(&mut self, stored: &StoredTransaction) -> Option<KnownIssue> {
+    /// Detects that an abandoned EndTxn ends a transaction that its producer has not ended so.
+    fn late_end(&mut self, stored: &StoredTransaction, kafka: &KafkaState) -> Option<KnownIssue> {
         match stored.state {
             _ if stored.is_loaded => None,
             TransactionState::Ongoing => {
@@ -119,7 +119,11 @@ impl TransactionCauses {
                 None
             }
             TransactionState::Prepare(result) => {
-                let is_late = !self.ending.contains(&stored.producer.id)
+                let current = kafka.transactions.current(stored.producer);
+                let requested =
+                    current.and_then(|it| kafka.transactions.transactions[it].requested);
+                let is_contradicted = requested.is_some_and(|requested| requested != result);
+                let is_late = (is_contradicted || !self.ending.contains(&stored.producer.id))
                     && self.abandoned_ends.contains(&(stored.producer, result));
                 is_late.then_some(KnownIssue::LateEndOfTransaction)
             }
