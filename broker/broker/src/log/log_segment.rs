@@ -177,7 +177,7 @@ impl LogSegment {
 
     /// Kafka memory-maps the offset and time indexes, and rebuilds them for the active segment
     /// after a crash. Writing these files can therefore be deferred until several entries have
-    /// accumulated or the segment is closed.
+    /// accumulated, or the segment is flushed or closed.
     pub fn are_index_files_due(&self) -> bool {
         !self.txn_index.is_written() || self.offset_index.unwritten_entries() >= 32
     }

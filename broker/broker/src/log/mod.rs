@@ -943,9 +943,14 @@ impl Log {
 
     // -- flush
 
-    /// Requests a sync of everything before this offset.
+    /// Requests a sync of everything before this offset, including the index entries, which
+    /// `LogSegment.flush` finds in its mapped files.
     fn flush(&mut self, up_to: Offset, cx: &mut BrokerContext<'_>) {
         if up_to > self.recovery_point {
+            if up_to > self.active_segment().base_offset {
+                let written = self.active_segment_mut().write_indexes(cx);
+                self.check_disk_result(written).ok();
+            }
             let end = self.segments.partition_point(|segment| segment.base_offset < up_to);
             self.sync_segments(end, up_to, cx);
         }
