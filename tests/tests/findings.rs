@@ -32,6 +32,14 @@ fn long_correct_runs_raise_no_alarm() {
     assert_no_false_alarm(|name| LONG.contains(&name));
 }
 
+/// With three voters, the first election of this seed leads to `truncation-hides-voter-change`.
+#[test]
+fn a_dynamic_quorum_of_the_library_forms_without_a_known_issue() {
+    let path = root().join("scenarios/library/forced-recovery-from-stale-controller.toml");
+    let run = run_scenario(&path, 2_700_915);
+    assert_eq!(run.verdict, Verdict::Pass, "{}", problems(&run));
+}
+
 /// What an invariant tolerates in these runs must not cover a bug in the same run.
 #[test]
 #[ignore = "full suite"]
