@@ -69,6 +69,18 @@ fn a_bug_beside_a_tolerated_behaviour_is_found() {
             "appends-repeated-batches",
             "idempotent-once-in-order",
         ),
+        (
+            "unregistered-leader-reuses-lost-offset",
+            23_001,
+            "acknowledges-before-replication",
+            "acknowledged-before-committed",
+        ),
+        (
+            "unclean-leader-is-an-epoch-behind",
+            206_300,
+            "commits-without-followers",
+            "leader-isr-has-committed-records",
+        ),
         ("resent-batch-is-revived", 2, "appends-repeated-batches", "idempotent-once-in-order"),
         (
             "last-fetch-arrives-after-a-power-loss",

@@ -26,6 +26,21 @@ fn a_coordinator_that_led_before_it_registered_must_still_fence_producers() {
     assert!(run.violations.iter().any(|violation| violation.invariant == "transaction-timeout"));
 }
 
+/// A marker may take `request.timeout.ms`, but no other timeout between brokers.
+#[test]
+fn only_the_timeout_of_a_marker_excuses_an_open_transaction() {
+    let is_found_with = |setting: &str| {
+        let source = source_of("transaction-ends-in-time--transaction-never-aborted").replace(
+            "[cluster.kafka-config]",
+            &format!("[cluster.kafka-config]\n'{setting}' = 120000"),
+        );
+        let run = run_accepting(&source, "*");
+        run.violations.iter().any(|violation| violation.invariant == "transaction-ends-in-time")
+    };
+    assert!(is_found_with("replica.socket.timeout.ms"));
+    assert!(!is_found_with("request.timeout.ms"));
+}
+
 /// A group need not read a topic that awaits deletion, but must still read all others.
 #[test]
 fn a_pending_deletion_does_not_excuse_an_unassigned_partition_of_another_topic() {

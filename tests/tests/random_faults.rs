@@ -117,3 +117,32 @@ fn a_broker_is_back_before_the_next_host_fails_however_long_its_session_lasts() 
     let run = random_run(source, 1);
     assert_eq!(run.verdict, Verdict::Pass, "{}", tests::problems(&run));
 }
+
+/// The generated scenarios of a sweep with ZooKeeper, as TOML.
+fn generated_scenarios() -> impl Iterator<Item = String> {
+    let variant = KafkaVariant::all().filter(|variant| !variant.is_kraft).last();
+    let source = ChaosSource::Portfolio(variant.expect("ZooKeeper mode is simulated"));
+    (1..=2000).map(move |seed| source.generate(seed).expect("no files are needed").0.to_toml())
+}
+
+/// A server may not start after a torn write, so two such servers could leave no majority.
+#[test]
+fn at_most_one_zookeeper_server_has_torn_writes() {
+    let torn_servers = generated_scenarios().map(|source| {
+        let is_torn =
+            |id: &u8| source.contains(&format!("do = \"torn-tail\", nodes = \"zk-{id}\""));
+        (1..=7).filter(is_torn).count()
+    });
+    assert_eq!(torn_servers.max(), Some(1));
+}
+
+/// Otherwise a tool that waits for a connection could set the low throttle last.
+#[test]
+fn a_low_throttle_is_raised_only_after_it_was_set() {
+    let throttled = generated_scenarios().filter(|source| source.contains("id = \"throttled-"));
+    let throttled = Vec::from_iter(throttled);
+    assert!(!throttled.is_empty());
+    for source in throttled {
+        assert!(source.contains("when = \"done(throttled-"), "{source}");
+    }
+}
