@@ -234,15 +234,15 @@ impl Follower {
                 self.send_ack_epoch(Some(server.db.current_epoch()), server, cx);
             }
             (StorageEvent::Recovered(_), Truncating) => {
+                self.stage = Synchronising;
                 // The leader's next transactions follow the point of truncation, so the log would
-                // have a gap.
-                if server.db.last_zxid() < self.truncate_to {
+                // have a gap. The first zxid of an epoch has no transaction.
+                if server.db.last_zxid() < self.truncate_to && self.truncate_to.counter() != 0 {
                     return Err(RoleLost(phrase!(
                         "zab-truncation-failed",
                         "its log ends before the truncation point"
                     )));
                 }
-                self.stage = Synchronising;
             }
             (StorageEvent::Synced { last_zxid: synced }, stage) => {
                 if matches!(stage, LoggingDiff { last_zxid } if *synced >= last_zxid) {
