@@ -281,7 +281,10 @@ impl ObservedPartition {
     pub fn revived_from(&self, leader: &ObservedReplica, end: Offset) -> Option<Offset> {
         let last = leader.log.containing(Offset(end.0 - 1))?;
         let taints = self.taints.iter().filter(|taint| {
-            taint.offsets.start < end && end <= taint.offsets.end && last.epoch < taint.epoch
+            // A restarted leader may resume the epoch of the records that it has lost.
+            let is_older = last.epoch < taint.epoch
+                || last.epoch == taint.epoch && self.was_lost(last.base_offset, last.crc);
+            taint.offsets.start < end && end <= taint.offsets.end && is_older
         });
         taints.map(|taint| taint.offsets.start).min()
     }
