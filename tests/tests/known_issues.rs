@@ -70,6 +70,7 @@ fn scenario_of(issue: KnownIssue) -> &'static str {
             "idempotent-once-in-order--producer-state-lost-to-retention"
         }
         FirstBatchOvertaken => "idempotent-once-in-order--first-batch-reordered",
+        RetryOutlastsSequenceCache => "recovery--stored-batch-is-out-of-order",
         HangingTransaction => "recovery--hanging-transaction",
         ProducerEpochReused => "acknowledged-offset--producer-epoch-reused",
         LateEndOfTransaction => "transaction-is-atomic--delayed-end-txn",

@@ -272,7 +272,7 @@ pub struct RefusalReasons {
 }
 
 /// `ProducerStateEntry.NumBatchesToRetain`
-const BATCHES_RETAINED: usize = 5;
+pub(crate) const BATCHES_RETAINED: usize = 5;
 
 impl RefusalReasons {
     /// Whether the replica must still recognise this batch as a duplicate.

@@ -130,6 +130,7 @@ impl KnownCauses {
             let leaders = self.clients.believed_leaders(member);
             stalls.extend(self.controller.stray_leader(leaders, &history.kafka));
             stalls.extend(self.clients.stall(member, history, world));
+            stalls.extend(self.producers.stall(member, &history.kafka));
         }
         stalls.retain(|issue| self.affects_releases(*issue));
         for &issue in &stalls {

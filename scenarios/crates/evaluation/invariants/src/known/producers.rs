@@ -10,10 +10,14 @@ use machine::SortedMap;
 use scenario::known_issue::KnownIssue;
 use world::NodeId;
 
+use crate::kafka::clients::BATCHES_RETAINED;
+
 #[derive(Debug, Default)]
 pub(super) struct ProducerCauses {
     /// The offset of the snapshot from which each replica last loaded its producer state.
     snapshots: SortedMap<(PartitionKey, NodeId), Offset>,
+    /// For each producer, the latest batch that a leader has stored, but no longer recognises.
+    forgotten: SortedMap<(NodeId, PartitionKey), u64>,
 }
 
 impl ProducerCauses {
@@ -52,13 +56,32 @@ impl ProducerCauses {
         }
     }
 
-    /// Detects that a leader rejects a retried batch which precedes its producer snapshot.
-    pub fn on_change(&self, change: &StateChange, kafka: &KafkaState) -> Option<KnownIssue> {
-        let StateChange::BatchRefused { by, batch, error, .. } = change else { return None };
+    /// Detects that a leader rejects the retry of a stored batch, which precedes its producer
+    /// snapshot or the batches that it remembers.
+    pub fn on_change(&mut self, change: &StateChange, kafka: &KafkaState) -> Option<KnownIssue> {
+        let StateChange::BatchRefused { client, by, number, batch, error } = change else {
+            return None;
+        };
+        if *error != ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER {
+            return None;
+        }
+        let log = &kafka.replica(*by)?.log;
+        let offset = offset_of(batch.crc, log)?;
+        if log.index_of(offset) + BATCHES_RETAINED < log.len() {
+            self.forgotten.insert((kafka.client(*client).node, by.partition), *number);
+        }
         let snapshot = self.snapshots.get(&(by.partition, kafka.broker(by.broker).node))?;
-        let is_cause = *error == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
-            && offset_of(batch.crc, &kafka.replica(*by)?.log)? < *snapshot;
-        is_cause.then_some(KnownIssue::SnapshotHasOnlyLastBatch)
+        (offset < *snapshot).then_some(KnownIssue::SnapshotHasOnlyLastBatch)
+    }
+
+    /// The issue that stalls this producer, while it retries a batch that the leader has forgotten.
+    pub fn stall(&self, node: NodeId, kafka: &KafkaState) -> Option<KnownIssue> {
+        let client = kafka.client_on(node)?;
+        let is_retrying = self.forgotten.iter().any(|(&(producer, partition), &forgotten)| {
+            producer == node
+                && client.pending_batches_of(partition).any(|(number, _)| number == forgotten)
+        });
+        is_retrying.then_some(KnownIssue::RetryOutlastsSequenceCache)
     }
 }
 

@@ -684,6 +684,17 @@ known_issues! {
         workaround: "Set max.in.flight.requests.per.connection=1.",
         evidence: Evidence::Seen(&["4.4.0"]),
     }
+    RetryOutlastsSequenceCache {
+        name: "retry-outlasts-sequence-cache",
+        what_happens: "A leader remembers a producer's last five batches. If a stored batch fails \
+            twice while later ones succeed, the leader rejects its next retry as out of order. The \
+            producer sends little else to that partition until the batch expires.",
+        affects: "all releases",
+        releases: Releases::All,
+        source: "KAFKA-9199, TransactionManager.canRetry",
+        workaround: "Set max.in.flight.requests.per.connection=1.",
+        evidence: Evidence::SeenOnKafkaJars(&["4.4.0"]),
+    }
     HangingTransaction {
         name: "hanging-transaction",
         what_happens: "Kafka does not fsync its logs, so a power loss can lose a transaction \
