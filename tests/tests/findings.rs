@@ -81,6 +81,12 @@ fn a_bug_beside_a_tolerated_behaviour_is_found() {
             "commits-without-followers",
             "leader-isr-has-committed-records",
         ),
+        (
+            "records-of-a-resumed-epoch-are-revived",
+            20_007_926,
+            "commits-without-followers",
+            "isr-has-committed-records",
+        ),
         ("resent-batch-is-revived", 2, "appends-repeated-batches", "idempotent-once-in-order"),
         (
             "last-fetch-arrives-after-a-power-loss",
