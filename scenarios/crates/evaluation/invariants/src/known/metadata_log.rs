@@ -38,13 +38,37 @@ impl MetadataCauses {
                     _ => None,
                 };
                 self.image.replay(record, &mut MetadataDelta::default());
-                issue
+                issue.or_else(|| self.behind_leader(record, leaders, kafka))
             }
             StateChange::PartitionStateChanged { partition, was: Some(was), .. } => {
-                eligibility(*partition, was, leaders, kafka)
+                eligibility(*partition, was, kafka)
             }
             _ => None,
         }
+    }
+
+    /// The issue with a replayed record whose ISR meets the leader's minimum, but not the
+    /// controller's. The leader acts on this ISR even if the same commit shrinks it further.
+    fn behind_leader(
+        &self,
+        record: &MetadataRecord,
+        leaders: &ReplicaStalls,
+        kafka: &KafkaState,
+    ) -> Option<KnownIssue> {
+        let MetadataRecord::PartitionChange(change) = record else { return None };
+        let name = self.changed_partition(change)?;
+        let now = self.image.partition(&name).filter(|now| !now.elr.is_empty())?;
+        let leader = kafka.broker_by_id(now.leader)?;
+        let own_min_isr = leaders.min_isr(&name, kafka.broker(leader).node)?;
+        let min_isr = kafka.effective_min_isr(kafka.find_partition(&name.topic, name.partition)?);
+        let is_behind = (own_min_isr..min_isr).contains(&now.isr.len())
+            && !kafka.knows_topic_config(leader, &name.topic);
+        is_behind.then_some(KnownIssue::MinIsrRaisedBehindLeader)
+    }
+
+    fn changed_partition(&self, change: &PartitionChangeRecord) -> Option<TopicPartition> {
+        let topic = self.image.topic_name(change.topic_id)?;
+        Some(TopicPartition::new(topic.clone(), change.partition_id))
     }
 
     /// The issues with a record that assigns a replica to another log directory.
@@ -53,8 +77,7 @@ impl MetadataCauses {
         change: &PartitionChangeRecord,
         kafka: &KafkaState,
     ) -> Option<KnownIssue> {
-        let topic = self.image.topic_name(change.topic_id)?;
-        let name = TopicPartition::new(topic.clone(), change.partition_id);
+        let name = self.changed_partition(change)?;
         let was = self.image.partition(&name)?;
         let mut now = was.clone();
         now.merge(change);
@@ -74,12 +97,7 @@ impl MetadataCauses {
 }
 
 /// The issues that leave a partition with the wrong candidates for leadership, or with none.
-fn eligibility(
-    key: PartitionKey,
-    was: &ZkState,
-    leaders: &ReplicaStalls,
-    kafka: &KafkaState,
-) -> Option<KnownIssue> {
+fn eligibility(key: PartitionKey, was: &ZkState, kafka: &KafkaState) -> Option<KnownIssue> {
     let partition = kafka.partition(key);
     let name = &partition.name;
     let now = kafka.metadata.partition(name)?;
@@ -98,20 +116,12 @@ fn eligibility(
     }
 
     let removed = now.elr.iter().filter(|id| !now.replicas.contains(id)).count();
-    if removed > 0 && now.isr.len() < kafka.min_insync_replicas(&name.topic) {
-        return Some(if now.isr.is_empty() && removed == now.elr.len() {
-            KnownIssue::RemovedReplicaBlocksElection
-        } else {
-            KnownIssue::EligibleWithoutLog
-        });
-    }
-
-    // The ISR meets the leader's minimum, but not the controller's.
-    let leader = kafka.broker_by_id(now.leader)?;
-    let own_min_isr = leaders.min_isr(name, kafka.broker(leader).node)?;
-    let is_behind = (own_min_isr..kafka.effective_min_isr(partition)).contains(&now.isr.len())
-        && !kafka.knows_topic_config(leader, &name.topic);
-    is_behind.then_some(KnownIssue::MinIsrRaisedBehindLeader)
+    let is_short = removed > 0 && now.isr.len() < kafka.min_insync_replicas(&name.topic);
+    is_short.then_some(if now.isr.is_empty() && removed == now.elr.len() {
+        KnownIssue::RemovedReplicaBlocksElection
+    } else {
+        KnownIssue::EligibleWithoutLog
+    })
 }
 
 /// Returns `true` if the records that were just committed set `min.insync.replicas` and clear this
