@@ -136,6 +136,15 @@ fn a_truncation_ends_before_the_next_election() {
 }
 
 #[test]
+fn a_follower_whose_log_ends_before_the_truncation_point_joins_the_next_election() {
+    let (mut server, leader) = with_a_past(Mechanisms::default());
+    server.receive(leader, QuorumPacket::Trunc { zxid: zxid(1, 9) });
+    let text = server.text();
+    let (_, after) = text.split_once("its log ends before the truncation point").expect(&text);
+    assert!(after.contains("starts a leader election"), "{text}");
+}
+
+#[test]
 fn a_snapshot_from_the_leader_is_installed() {
     let (mut server, leader) = with_a_past(Mechanisms::default());
     let mut tree = DataTree::new();
