@@ -222,6 +222,37 @@ fn the_same_invariant_still_fails_for_another_reason() {
     assert_eq!(run.accepted, []);
 }
 
+/// The leader's last five batches are another producer's, so it must still know this one's.
+#[test]
+fn other_producers_batches_do_not_explain_a_rejected_retry() {
+    let source = r#"
+        name = "two-producers"
+        duration = "50s"
+        [cluster]
+        controllers = 1
+        brokers = 1
+        kafka-mechanisms = { injected-bugs = ["rejects-repeated-batches"] }
+        topics = [{ name = "orders", replicas = [[1]] }]
+        [[clients]]
+        id = "p1"
+        produce = { topic = "orders", rate = "5/s", acks = "all" }
+        [[clients]]
+        id = "p2"
+        produce = { topic = "orders", rate = "50/s", acks = "all" }
+        [timeline]
+        steps = [
+          { at = "10s", do = "latency", from = "p1", to = "kafka-1", latency = "200ms", for = "10s" },
+          { request = { api = "Produce", from = "p1" }, starting = "15s", do = "return-error", error = "NOT_ENOUGH_REPLICAS_AFTER_APPEND" },
+          { id = "healed", at = "20s", do = "nothing" },
+        ]
+[expect]
+        outage = [{ operation = "produce(p1)", may-begin = "10s..end" }]
+        recovery-phase = { within = "25s after healed" }"#;
+    let run = run_accepting(source, "*");
+    assert!(run.violations.iter().any(|it| it.invariant == "recovery"), "{}", problems(&run));
+    assert_eq!(run.known_causes, []);
+}
+
 #[test]
 fn the_stall_of_a_client_does_not_explain_that_a_server_has_not_recovered() {
     let source = source_of(scenario_of(KnownIssue::NewPartitionsUnnoticed));

@@ -12,6 +12,7 @@ use report::run::Symptom;
 use world::NodeId;
 
 use super::PartitionKey;
+use super::batches::BatchInfo;
 use crate::waits::{Moment, OUTAGE_MIN, Wait, WaitLog};
 
 #[derive(Clone, Debug)]
@@ -577,6 +578,16 @@ impl ObservedKafkaClient {
             && producing.pending.keys().next() == Some(&number)
             && self.counts.rejected + self.counts.given_up == 0;
         if is_next { Some((acked.base, acked.crc)) } else { None }
+    }
+
+    /// Whether a batch of this partition's log is one of the client's pending or acknowledged ones.
+    pub fn has_produced(&self, partition: PartitionKey, stored: &BatchInfo) -> bool {
+        let key = (stored.base_offset, stored.crc);
+        self.producer.partitions.get(&partition).is_some_and(|producing| {
+            producing.pending.values().any(|batch| batch.crc == stored.crc)
+                || producing.acknowledged.contains_key(&key)
+                || producing.recently_acknowledged.iter().rev().any(|(other, _)| *other == key)
+        })
     }
 
     pub(super) fn last_acked(&self, partition: PartitionKey) -> Option<BatchAck> {

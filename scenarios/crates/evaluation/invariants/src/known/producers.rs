@@ -16,8 +16,9 @@ use crate::kafka::clients::BATCHES_RETAINED;
 pub(super) struct ProducerCauses {
     /// The offset of the snapshot from which each replica last loaded its producer state.
     snapshots: SortedMap<(PartitionKey, NodeId), Offset>,
-    /// For each producer, the latest batch that a leader has stored, but no longer recognises.
-    forgotten: SortedMap<(NodeId, PartitionKey), u64>,
+    /// The batches that a leader has stored but rejected, by producer and number, and whether it
+    /// had forgotten them by the first rejection.
+    rejected: SortedMap<(NodeId, PartitionKey, u64), bool>,
 }
 
 impl ProducerCauses {
@@ -67,8 +68,12 @@ impl ProducerCauses {
         }
         let log = &kafka.replica(*by)?.log;
         let offset = offset_of(batch.crc, log)?;
-        if log.index_of(offset) + BATCHES_RETAINED < log.len() {
-            self.forgotten.insert((kafka.client(*client).node, by.partition), *number);
+        let client = kafka.client(*client);
+        let later = log.from_index(log.index_of(offset) + 1).iter();
+        let mut own = later.filter(|stored| client.has_produced(by.partition, stored));
+        let key = (client.node, by.partition, *number);
+        if !self.rejected.contains_key(&key) {
+            self.rejected.insert(key, own.nth(BATCHES_RETAINED - 1).is_some());
         }
         let snapshot = self.snapshots.get(&(by.partition, kafka.broker(by.broker).node))?;
         (offset < *snapshot).then_some(KnownIssue::SnapshotHasOnlyLastBatch)
@@ -77,9 +82,10 @@ impl ProducerCauses {
     /// The issue that stalls this producer, while it retries a batch that the leader has forgotten.
     pub fn stall(&self, node: NodeId, kafka: &KafkaState) -> Option<KnownIssue> {
         let client = kafka.client_on(node)?;
-        let is_retrying = self.forgotten.iter().any(|(&(producer, partition), &forgotten)| {
+        let mut forgotten = self.rejected.iter().filter(|(_, is_forgotten)| **is_forgotten);
+        let is_retrying = forgotten.any(|(&(producer, partition, rejected), _)| {
             producer == node
-                && client.pending_batches_of(partition).any(|(number, _)| number == forgotten)
+                && client.pending_batches_of(partition).any(|(number, _)| number == rejected)
         });
         is_retrying.then_some(KnownIssue::RetryOutlastsSequenceCache)
     }
