@@ -33,9 +33,9 @@ fn the_chains_of_the_library_are_true() {
 #[ignore = "full suite"]
 fn the_chains_of_random_runs_are_true() {
     let mut found = Checked::default();
-    // In the last three, a failed start takes long, metadata is lost, and a failed connection is
-    // out of date.
-    for seed in seeds_or(1..=8).into_iter().chain([600_446, 700_746, 810_618]) {
+    // In the last four, a failed start takes long, metadata is lost, a failed connection is out of
+    // date, and a session expires as a server starts.
+    for seed in seeds_or(1..=8).into_iter().chain([600_446, 700_746, 810_618, 30_000_516]) {
         for version in ["3.9-zookeeper", "4.4-kraft"] {
             let source = ChaosSource::KafkaVariant(version.parse().expect("it is a variant"));
             let (scenario, cluster) = source.generate(seed).expect("it needs no files");
@@ -81,8 +81,10 @@ fn verify(case: &Case<'_>, found: &mut Checked) {
             let to = phase.period.to.filter(|to| Some(*to) != whole.to);
             for at in from.into_iter().chain(to).map(Micros::micros) {
                 // A step may share its time with a sample.
+                let sampled_at = at;
                 let untrue = [at - 1, at].map(|at| {
-                    let state = State { run: &run, recording, rejections: &rejections, at };
+                    let rejections = &rejections;
+                    let state = State { run: &run, recording, rejections, at, sampled_at };
                     // A link without a partition is about that of the link before it.
                     let mut partition = None;
                     phase.chain.iter().enumerate().position(|(index, link)| {
@@ -144,6 +146,8 @@ struct State<'r> {
     rejections: &'r [(String, String, u64)],
     recording: &'r Recording,
     at: u64,
+    /// Later than `at` if this is the state before the steps at the time of the sample.
+    sampled_at: u64,
 }
 
 impl State<'_> {
@@ -265,7 +269,7 @@ impl State<'_> {
             }
             Condition::SessionExpired { node, .. } => {
                 let mut sessions = run.impact.expired_sessions.iter();
-                sessions.any(|session| session.node == *node && session.at.micros() == at)
+                sessions.any(|it| it.node == *node && it.at.micros() == self.sampled_at)
             }
             Condition::LeaderLacksRecords { partition, first_offset, last_offset, .. } => {
                 let named = recording.partitions.iter().filter(|it| it.name == *partition);
