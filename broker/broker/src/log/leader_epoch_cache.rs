@@ -53,6 +53,26 @@ impl LeaderEpochCache {
         true
     }
 
+    /// Adds the epochs of a recovered segment that are above the latest (`LogSegment.recover`).
+    ///
+    /// Kafka replaces the file before it appends an epoch's first batch (`UnifiedLog.append`), but
+    /// the model does not wait for that. So this also adds an epoch that has replaced truncated,
+    /// higher ones. An epoch below that of an earlier batch is corrupt, and is ignored.
+    pub fn recover(&mut self, epochs: &[(LeaderEpoch, Offset)]) -> bool {
+        let mut has_changed = false;
+        let mut highest = LeaderEpoch::UNKNOWN;
+        for &(epoch, start) in epochs {
+            let is_unwritten = epoch > highest
+                && self.entries.first().is_some_and(|first| first.1 <= start)
+                && self.entries.iter().all(|entry| entry.0 != epoch);
+            if is_unwritten || self.latest_epoch().is_none_or(|latest| latest < epoch) {
+                has_changed |= self.assign(epoch, start);
+            }
+            highest = highest.max(epoch);
+        }
+        has_changed
+    }
+
     /// Removes the epochs that start at or after the new log end offset.
     pub fn truncate_from_end(&mut self, end: Offset) -> bool {
         let before = self.entries.len();

@@ -308,11 +308,7 @@ impl LogLoader {
             self.without_producers.get_or_insert(scan.segment.base_offset);
         }
         if scan.validation != ScanValidation::Headers {
-            for (epoch, start) in &scan.epochs {
-                if self.leader_epoch_cache.latest_epoch().is_none_or(|latest| latest < *epoch) {
-                    self.epochs_changed |= self.leader_epoch_cache.assign(*epoch, *start);
-                }
-            }
+            self.epochs_changed |= self.leader_epoch_cache.recover(&scan.epochs);
             self.state = LogLoaderState::RepairSegment(scan);
         } else if scan.found_corruption() {
             // The segment is unexpectedly corrupt, so scan it as in crash recovery.
