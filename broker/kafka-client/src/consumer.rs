@@ -508,11 +508,9 @@ impl Consumer {
         committed: Option<CommittedOffset>,
         cx: &mut Cx<'_>,
     ) {
-        let Some((offset, epoch)) = committed else { return self.update_partition(partition, cx) };
-        self.set_position(partition, offset, epoch, Some(false), cx);
-        // A former leader may not have this offset (`ConsumerUtils.refreshCommittedOffsets`).
-        if self.client.metadata.learn_epoch(partition, epoch) {
-            self.update_partition(partition, cx);
+        match committed {
+            Some((offset, epoch)) => self.set_position(partition, offset, epoch, Some(false), cx),
+            None => self.update_partition(partition, cx),
         }
     }
 

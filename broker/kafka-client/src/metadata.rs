@@ -143,18 +143,6 @@ impl Metadata {
         true
     }
 
-    /// Forgets a leader whose epoch is below this one (`Metadata.updateLastSeenEpochIfNewer`).
-    /// Returns whether it has.
-    pub fn learn_epoch(&mut self, partition: i32, epoch: LeaderEpoch) -> bool {
-        let Some(known) = self.partitions.get_mut(&partition) else { return false };
-        let is_newer = known.epoch != LeaderEpoch::UNKNOWN && epoch > known.epoch;
-        if is_newer {
-            *known = LeaderAndEpoch { leader: None, epoch };
-            self.update_requested = true;
-        }
-        is_newer
-    }
-
     pub fn forget_controller(&mut self) {
         self.controller = None;
         self.update_requested = true;
