@@ -56,19 +56,21 @@ impl LeaderEpochCache {
     /// Adds the epochs of a recovered segment that are above the latest (`LogSegment.recover`).
     ///
     /// Kafka replaces the file before it appends an epoch's first batch (`UnifiedLog.append`), but
-    /// the model does not wait for that. So this also adds an epoch that has replaced truncated,
-    /// higher ones. An epoch below that of an earlier batch is corrupt, and is ignored.
+    /// the model does not wait for that. So this also adds a missing epoch if the next higher one
+    /// has been truncated from the log.
     pub fn recover(&mut self, epochs: &[(LeaderEpoch, Offset)]) -> bool {
         let mut has_changed = false;
-        let mut highest = LeaderEpoch::UNKNOWN;
         for &(epoch, start) in epochs {
-            let is_unwritten = epoch > highest
-                && self.entries.first().is_some_and(|first| first.1 <= start)
-                && self.entries.iter().all(|entry| entry.0 != epoch);
-            if is_unwritten || self.latest_epoch().is_none_or(|latest| latest < epoch) {
+            let is_missing = match self.entries.iter().find(|entry| entry.0 >= epoch) {
+                // The cache does not cover batches before the log start offset.
+                Some(next) => {
+                    self.entries[0].1 <= start && epochs.iter().all(|stored| stored.0 != next.0)
+                }
+                None => true,
+            };
+            if is_missing {
                 has_changed |= self.assign(epoch, start);
             }
-            highest = highest.max(epoch);
         }
         has_changed
     }
