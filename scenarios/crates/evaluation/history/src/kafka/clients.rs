@@ -580,11 +580,14 @@ impl ObservedKafkaClient {
         if is_next { Some((acked.base, acked.crc)) } else { None }
     }
 
-    /// Whether a batch of this partition's log is one of the client's pending or acknowledged ones.
-    pub fn has_produced(&self, partition: PartitionKey, stored: &BatchInfo) -> bool {
+    /// Whether a batch of the log is the client's, and was first sent before its current attempt at
+    /// `other`. Responses arrive in order, so that holds for all acknowledged batches.
+    pub fn has_sent_before(&self, stored: &BatchInfo, other: &PendingBatch) -> bool {
         let key = (stored.base_offset, stored.crc);
-        self.producer.partitions.get(&partition).is_some_and(|producing| {
-            producing.pending.values().any(|batch| batch.crc == stored.crc)
+        let attempt = other.last_sent.map(|(at, _)| at);
+        self.producer.partitions.get(&other.partition).is_some_and(|producing| {
+            let mut pending = producing.pending.values();
+            pending.any(|batch| batch.crc == stored.crc && batch.first_sent_at < attempt)
                 || producing.acknowledged.contains_key(&key)
                 || producing.recently_acknowledged.iter().rev().any(|(other, _)| *other == key)
         })

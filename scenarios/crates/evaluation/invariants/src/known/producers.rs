@@ -16,9 +16,9 @@ use crate::kafka::clients::BATCHES_RETAINED;
 pub(super) struct ProducerCauses {
     /// The offset of the snapshot from which each replica last loaded its producer state.
     snapshots: SortedMap<(PartitionKey, NodeId), Offset>,
-    /// The batches that a leader has stored but rejected, by producer and number, and whether it
+    /// The batches that a leader has stored but rejected, by producer and checksum, and whether it
     /// had forgotten them by the first rejection.
-    rejected: SortedMap<(NodeId, PartitionKey, u64), bool>,
+    rejected: SortedMap<(NodeId, PartitionKey, u32), bool>,
 }
 
 impl ProducerCauses {
@@ -60,7 +60,7 @@ impl ProducerCauses {
     /// Detects that a leader rejects the retry of a stored batch, which precedes its producer
     /// snapshot or the batches that it remembers.
     pub fn on_change(&mut self, change: &StateChange, kafka: &KafkaState) -> Option<KnownIssue> {
-        let StateChange::BatchRefused { client, by, number, batch, error } = change else {
+        let StateChange::BatchRefused { client, by, batch, error, .. } = change else {
             return None;
         };
         if *error != ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER {
@@ -70,8 +70,8 @@ impl ProducerCauses {
         let offset = offset_of(batch.crc, log)?;
         let client = kafka.client(*client);
         let later = log.from_index(log.index_of(offset) + 1).iter();
-        let mut own = later.filter(|stored| client.has_produced(by.partition, stored));
-        let key = (client.node, by.partition, *number);
+        let mut own = later.filter(|stored| client.has_sent_before(stored, batch));
+        let key = (client.node, by.partition, batch.crc);
         if !self.rejected.contains_key(&key) {
             self.rejected.insert(key, own.nth(BATCHES_RETAINED - 1).is_some());
         }
@@ -85,7 +85,7 @@ impl ProducerCauses {
         let mut forgotten = self.rejected.iter().filter(|(_, is_forgotten)| **is_forgotten);
         let is_retrying = forgotten.any(|(&(producer, partition, rejected), _)| {
             producer == node
-                && client.pending_batches_of(partition).any(|(number, _)| number == rejected)
+                && client.pending_batches_of(partition).any(|(_, batch)| batch.crc == rejected)
         });
         is_retrying.then_some(KnownIssue::RetryOutlastsSequenceCache)
     }
