@@ -33,9 +33,10 @@ fn the_chains_of_the_library_are_true() {
 #[ignore = "full suite"]
 fn the_chains_of_random_runs_are_true() {
     let mut found = Checked::default();
-    // In the last four, a failed start takes long, metadata is lost, a failed connection is out of
-    // date, and a session expires as a server starts.
-    for seed in seeds_or(1..=8).into_iter().chain([600_446, 700_746, 810_618, 30_000_516]) {
+    // A failed start takes long, metadata is lost, a failed connection is out of date, a session
+    // expires as a server starts, and a leader waits for its predecessor.
+    let rare = [600_446, 700_746, 810_618, 30_000_516, 30_000_907];
+    for seed in seeds_or(1..=8).into_iter().chain(rare) {
         for version in ["3.9-zookeeper", "4.4-kraft"] {
             let source = ChaosSource::KafkaVariant(version.parse().expect("it is a variant"));
             let (scenario, cluster) = source.generate(seed).expect("it needs no files");
@@ -97,7 +98,7 @@ fn verify(case: &Case<'_>, found: &mut Checked) {
                             _ => link.partition(),
                         };
                         partition = own.or(partition);
-                        !state.shows(link, partition)
+                        !state.shows(link, phase.chain.get(index + 1), partition)
                     })
                 });
                 if let [Some(_), Some(index)] = untrue {
@@ -151,8 +152,13 @@ struct State<'r> {
 }
 
 impl State<'_> {
-    /// `partition` is the one that the chain is about.
-    fn shows(&self, condition: &Condition, partition: Option<&str>) -> bool {
+    /// `next` is the following link, and `partition` is the one that the chain is about.
+    fn shows(
+        &self,
+        condition: &Condition,
+        next: Option<&Condition>,
+        partition: Option<&str>,
+    ) -> bool {
         let Self { run, recording, at, .. } = *self;
         let stored = partition.and_then(|name| self.partition(name));
         let state = stored.map(|(_, state)| state);
@@ -236,6 +242,11 @@ impl State<'_> {
             Condition::AwaitsUncleanElection { .. } => leader.is_none(),
             Condition::PausesBeforeConnecting { client } => self.client_state(client).is_some(),
             Condition::ReadsFromFollower { follower, .. } => leader != Some(follower),
+            Condition::FollowerLags { follower, .. }
+                if next == Some(&Condition::UnawareOfSuccessor { node: follower.clone() }) =>
+            {
+                leader != Some(follower)
+            }
             Condition::FollowerBacksOff { follower, .. }
             | Condition::FollowerLags { follower, .. }
             | Condition::Throttled { follower, .. } => self.leads(follower, stored) != Some(true),

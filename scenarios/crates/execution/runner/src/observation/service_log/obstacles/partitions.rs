@@ -2,7 +2,7 @@
 
 use broker::topic_names::TRANSACTION_STATE;
 use history::MetadataOwner;
-use history::kafka::ObservedPartition;
+use history::kafka::{ObservedPartition, ReplicaRole};
 use machine::Duration;
 use report::condition::{Absence, AbsentNode, Condition, NamedSetting};
 use world::NodeId;
@@ -137,13 +137,16 @@ impl Question<'_> {
             .isr_keys
             .iter()
             .filter_map(|key| Some((partition.replica(*key)?.log.end(), *key)));
-        let (end, follower) = ends.min()?;
-        let (partition, follower) =
-            (partition.name.to_string(), self.kafka().broker(follower).name.clone());
-        let lag = self.deployment.replica_lag().as_millis();
-        let setting = (lag > 0).then(|| own_setting("replica-lag", format!("{lag}ms")));
-        let lags = Condition::FollowerLags { partition, follower };
-        (end < leader.log.end()).then(|| because(lags, configured(setting)))
+        let (_, key) = ends.min().filter(|(end, _)| *end < leader.log.end())?;
+        let follower = self.kafka().broker(key).name.clone();
+        let reasons = if partition.replica(key)?.role == ReplicaRole::Leading {
+            vec![Condition::UnawareOfSuccessor { node: follower.clone() }]
+        } else {
+            let lag = self.deployment.replica_lag().as_millis();
+            configured((lag > 0).then(|| own_setting("replica-lag", format!("{lag}ms"))))
+        };
+        let partition = partition.name.to_string();
+        Some(because(Condition::FollowerLags { partition, follower }, reasons))
     }
 
     /// Why a running follower does not fetch (`AbstractFetcherThread.delayPartitions`).
