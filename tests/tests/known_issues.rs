@@ -70,6 +70,7 @@ fn scenario_of(issue: KnownIssue) -> &'static str {
             "idempotent-once-in-order--producer-state-lost-to-retention"
         }
         FirstBatchOvertaken => "idempotent-once-in-order--first-batch-reordered",
+        ReelectedLeaderTrustsOldOffsets => "committed-record-truncated--leader-is-elected-again",
         RetryOutlastsSequenceCache => "recovery--stored-batch-is-out-of-order",
         HangingTransaction => "recovery--hanging-transaction",
         ProducerEpochReused => "acknowledged-offset--producer-epoch-reused",

@@ -1,10 +1,10 @@
 //! Known issues that let replicas diverge, or that put a replica without all records into the ISR.
 
 use broker::event::BrokerEvent;
-use history::kafka::{ObservedPartition, ObservedReplica, StateChange};
+use history::kafka::{ObservedPartition, ObservedReplica, ReplicaRole, StateChange};
 use history::{History, KafkaState, MetadataOwner};
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
-use machine::{Duration, SortedMap};
+use machine::{Duration, SortedMap, SortedSet};
 use scenario::known_issue::KnownIssue;
 use world::NodeId;
 
@@ -26,6 +26,8 @@ pub(super) struct ReplicaCauses {
     unconfirmed: SortedMap<ReplicaOnNode, Vec<BrokerId>>,
     /// The leader epoch and the incarnation in which each follower was last proposed for the ISR.
     proposed: SortedMap<ReplicaOnNode, (LeaderEpoch, u64)>,
+    /// The replaced leaders that still lead, although a follower has truncated their records.
+    outdated_leaders: SortedSet<ReplicaOnNode>,
 }
 
 impl ReplicaCauses {
@@ -47,14 +49,23 @@ impl ReplicaCauses {
             BrokerEvent::ControlRequestApplied { controller_epoch, .. } => {
                 self.controllers.insert(node, *controller_epoch);
             }
+            BrokerEvent::BecameFollower { partition, .. }
+            | BrokerEvent::ReplicaStopped { partition, .. } => {
+                self.outdated_leaders.remove(&(partition.clone(), node));
+            }
             BrokerEvent::LogsLoaded { .. } => {
+                self.outdated_leaders.retain(|(_, leader)| *leader != node);
                 self.previous_controllers.insert(node, self.controllers.remove(&node)?);
             }
             BrokerEvent::BecameLeader { partition, .. } => {
                 let leader = replica(partition)?;
                 let at = (partition.clone(), node);
+                let is_outdated = self.outdated_leaders.remove(&at);
                 if let Some(issue) = self.reused_epoch(at.clone(), leader, kafka) {
                     self.resumed.insert(at, (leader.epoch, issue));
+                }
+                if is_outdated {
+                    return Some(KnownIssue::ReelectedLeaderTrustsOldOffsets);
                 }
                 return hidden_epoch_start(leader, find(partition)?);
             }
@@ -121,7 +132,21 @@ impl ReplicaCauses {
                 });
                 is_late.then_some(KnownIssue::DelayedIsrExpansion)
             }
+            StateChange::Truncated { at, was, to, .. }
+                if to < was && kafka.metadata_owner() == MetadataOwner::ZooKeeper =>
+            {
+                let partition = kafka.partition(at.partition);
+                let epoch = kafka.replica(*at)?.epoch;
+                for (replica, broker) in partition.replicas.iter().zip(&kafka.brokers) {
+                    let is_replaced = replica.role == ReplicaRole::Leading && replica.epoch < epoch;
+                    if is_replaced && replica.log.end() > *to {
+                        self.outdated_leaders.insert((partition.name.clone(), broker.node));
+                    }
+                }
+                None
+            }
             StateChange::TopicRemoved(topic) => {
+                self.outdated_leaders.retain(|(name, _)| name.topic != *topic);
                 self.led.retain(|(name, _), _| name.topic != *topic);
                 self.resumed.retain(|(name, _), _| name.topic != *topic);
                 self.proposed.retain(|(name, _), _| name.topic != *topic);

@@ -426,6 +426,18 @@ known_issues! {
         workaround: "Do not restart the controller during a reassignment, or migrate to KRaft.",
         evidence: Evidence::SeenOnKafkaJars(&["3.9.2"]),
     }
+    ReelectedLeaderTrustsOldOffsets {
+        name: "reelected-leader-trusts-old-offsets",
+        what_happens: "A leader that is replaced and elected again, without becoming a follower in \
+            between, keeps its followers' old log end offsets. It commits records that they have \
+            since truncated, so that an in-sync replica lacks them.",
+        affects: "Kafka in ZooKeeper mode",
+        releases: WITH_ZOOKEEPER,
+        source: "ReplicaManager.makeFollowers, Replica.resetReplicaState",
+        workaround: "Restart a leader that has been cut off from the controller, before it can be \
+            elected again.",
+        evidence: Evidence::SeenOnKafkaJars(&["3.9.2"]),
+    }
     CancellationRemovesLastReplica {
         name: "cancellation-removes-last-replica",
         what_happens: "Cancelling a reassignment deletes the new replicas, even if no other \
