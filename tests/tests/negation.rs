@@ -90,26 +90,30 @@ fn assert_none_held(run: &Run, is_changed: impl Fn(&report::run::Expectation) ->
 #[test]
 #[ignore = "full suite"]
 fn negated_and_postponed_expectations_do_not_pass() {
-    let mut changed = 0;
     for path in library_sample().iter().filter(|path| !stem(path).contains("reference-load")) {
         let (scenario, cluster) = load(path);
         let plan = plan::make_plan(&scenario, &cluster, scenario.seed.unwrap_or(1));
+
+        let stated = &plan.expectations;
+        let windowed = stated.eventually.len() + stated.always.len() + stated.never.len();
 
         let has_outage = plan.expectations.outages.iter().any(|outage| outage.must);
         let opposite = run_changed(&plan, &cluster, |plan| {
             negate(plan);
             plan.expectations.outages.clear();
         });
-        changed += assert_none_held(&opposite, |expectation| {
+        let negated = assert_none_held(&opposite, |expectation| {
             expectation.kind != ExpectationKind::Recovery
         });
+        assert!(negated >= windowed + stated.finally.len(), "{}: {negated}", opposite.scenario);
         let is_unexpected =
             opposite.violations.iter().any(|violation| violation.is_about_outages());
         assert!(is_unexpected || !has_outage, "{}", opposite.scenario);
 
         let postponed = run_changed(&plan, &cluster, postpone);
-        changed +=
+        let late =
             assert_none_held(&postponed, |expectation| !expectation.condition.contains(" exits "));
+        assert!(late >= windowed, "{}: {late}", postponed.scenario);
+        assert!(negated + late > 0, "{} expects nothing", postponed.scenario);
     }
-    assert!(changed > 100, "only {changed} expectations were changed");
 }
