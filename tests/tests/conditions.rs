@@ -13,9 +13,12 @@ use report::recording::{
 };
 use report::run::Run;
 use report::run_data;
-use report::time::Micros;
+use report::time::{Micros, Period};
 use runner::{Case, RunObserver};
 use tests::{library_sample, seeds_or};
+
+/// A seed in which a leader waits for a replica that still takes itself for the leader.
+const AWAITS_PREDECESSOR: u64 = 30_000_907;
 
 #[test]
 #[ignore = "full suite"]
@@ -33,9 +36,9 @@ fn the_chains_of_the_library_are_true() {
 #[ignore = "full suite"]
 fn the_chains_of_random_runs_are_true() {
     let mut found = Checked::default();
-    // A failed start takes long, metadata is lost, a failed connection is out of date, a session
-    // expires as a server starts, and a leader waits for its predecessor.
-    let rare = [600_446, 700_746, 810_618, 30_000_516, 30_000_907];
+    // A failed start takes long, metadata is lost, a failed connection is out of date, and a session
+    // expires as a server starts.
+    let rare = [600_446, 700_746, 810_618, 30_000_516, AWAITS_PREDECESSOR];
     for seed in seeds_or(1..=8).into_iter().chain(rare) {
         for version in ["3.9-zookeeper", "4.4-kraft"] {
             let source = ChaosSource::KafkaVariant(version.parse().expect("it is a variant"));
@@ -48,6 +51,42 @@ fn the_chains_of_random_runs_are_true() {
     assert!(found.kinds.len() >= 5, "{:?}", found.kinds);
 }
 
+#[test]
+#[ignore = "full suite"]
+fn a_lagging_former_leader_is_not_described_as_an_ordinary_follower() {
+    let mut checked = 0;
+    for version in ["3.9-zookeeper", "4.4-kraft"] {
+        let source = ChaosSource::KafkaVariant(version.parse().expect("it is a variant"));
+        let (scenario, cluster) = source.generate(AWAITS_PREDECESSOR).expect("it needs no files");
+        let (run, rejections) = record(&Case::new(&scenario, &cluster, AWAITS_PREDECESSOR));
+        for (subject, phases) in &run.impact.phases {
+            for phase in phases {
+                let [lags @ Condition::FollowerLags { partition, .. }, unaware] = &phase.chain[..]
+                else {
+                    continue;
+                };
+                for at in sample_times(&phase.period, &subject.period(&run)) {
+                    let is_true =
+                        |chain: &[Condition]| untrue_link(&run, &rejections, chain, at).is_none();
+                    assert!(is_true(&phase.chain));
+                    assert!(!is_true(std::slice::from_ref(lags)));
+                    let recording = run_data::recording(&run).expect("recording was enabled");
+                    for node in recording.brokers.iter().map(|broker| broker.name.clone()) {
+                        let (partition, follower) = (partition.clone(), node.clone());
+                        let other = [
+                            Condition::FollowerLags { partition, follower },
+                            Condition::UnawareOfSuccessor { node },
+                        ];
+                        assert_eq!(is_true(&other), other[1] == *unaware, "{other:?}");
+                    }
+                    checked += 1;
+                }
+            }
+        }
+    }
+    assert!(checked > 0, "no leader waited for its predecessor");
+}
+
 #[derive(Default)]
 struct Checked {
     /// The kinds of the conditions that were checked.
@@ -56,7 +95,10 @@ struct Checked {
     untrue: Vec<String>,
 }
 
-fn verify(case: &Case<'_>, found: &mut Checked) {
+/// The node, error and time of a failed registration. The timeline omits retries.
+type Rejection = (String, String, u64);
+
+fn record(case: &Case<'_>) -> (Run, Vec<Rejection>) {
     let mut rejections = Vec::new();
     let mut on_event = |node: &str, event: &NodeEvent, history: &History| {
         if let NodeEvent::Broker(BrokerEvent::RegistrationFailed { error, .. }) = event {
@@ -69,39 +111,19 @@ fn verify(case: &Case<'_>, found: &mut Checked) {
         on_event: Some(&mut on_event),
         ..RunObserver::default()
     });
-    let recording = run_data::recording(&run).expect("recording was enabled");
+    (run, rejections)
+}
+
+fn verify(case: &Case<'_>, found: &mut Checked) {
+    let (run, rejections) = record(case);
     for (subject, phases) in &run.impact.phases {
-        let whole = subject.period(&run);
         for phase in phases {
             if phase.is_of_whole_run {
                 assert!(phase.chain.iter().all(|link| totals_show(link, &run)), "{phase:#?}");
                 continue;
             }
-            // A bound that the phase shares with its outage is not the time of a sample.
-            let from = Some(phase.period.from).filter(|from| *from != whole.from);
-            let to = phase.period.to.filter(|to| Some(*to) != whole.to);
-            for at in from.into_iter().chain(to).map(Micros::micros) {
-                // A step may share its time with a sample.
-                let sampled_at = at;
-                let untrue = [at - 1, at].map(|at| {
-                    let rejections = &rejections;
-                    let state = State { run: &run, recording, rejections, at, sampled_at };
-                    // A link without a partition is about that of the link before it.
-                    let mut partition = None;
-                    phase.chain.iter().enumerate().position(|(index, link)| {
-                        let own = match link {
-                            Condition::NoGroupCoordinator { .. }
-                            | Condition::NoTransactionCoordinator { .. } => {
-                                partition = None;
-                                phase.chain[index..].iter().find_map(Condition::partition)
-                            }
-                            _ => link.partition(),
-                        };
-                        partition = own.or(partition);
-                        !state.shows(link, phase.chain.get(index + 1), partition)
-                    })
-                });
-                if let [Some(_), Some(index)] = untrue {
+            for at in sample_times(&phase.period, &subject.period(&run)) {
+                if let Some(index) = untrue_link(&run, &rejections, &phase.chain, at) {
                     found.untrue.push(format!(
                         "{} seed {} at {at} µs, link {index}: {phase:?}",
                         run.title(),
@@ -115,6 +137,42 @@ fn verify(case: &Case<'_>, found: &mut Checked) {
             }
         }
     }
+}
+
+/// A bound that a phase shares with its outage is not the time of a sample.
+fn sample_times(phase: &Period, outage: &Period) -> Vec<u64> {
+    let from = Some(phase.from).filter(|from| *from != outage.from);
+    let to = phase.to.filter(|to| Some(*to) != outage.to);
+    from.into_iter().chain(to).map(Micros::micros).collect()
+}
+
+/// The index of the first link that the recording contradicts. A step may share its time with a
+/// sample, so the chain may describe the state before or after it.
+fn untrue_link(
+    run: &Run,
+    rejections: &[Rejection],
+    chain: &[Condition],
+    sampled_at: u64,
+) -> Option<usize> {
+    let recording = run_data::recording(run).expect("recording was enabled");
+    let [before, after] = [sampled_at - 1, sampled_at].map(|at| {
+        let state = State { run, recording, rejections, at, sampled_at };
+        // A link without a partition is about that of the link before it.
+        let mut partition = None;
+        chain.iter().enumerate().position(|(index, link)| {
+            let own = match link {
+                Condition::NoGroupCoordinator { .. }
+                | Condition::NoTransactionCoordinator { .. } => {
+                    partition = None;
+                    chain[index..].iter().find_map(Condition::partition)
+                }
+                _ => link.partition(),
+            };
+            partition = own.or(partition);
+            !state.shows(link, chain.get(index + 1), partition)
+        })
+    });
+    before.and(after)
 }
 
 fn totals_show(condition: &Condition, run: &Run) -> bool {
@@ -143,8 +201,7 @@ fn is_lost_by(run: &Run, causes: &[&str]) -> bool {
 
 struct State<'r> {
     run: &'r Run,
-    /// The node, error and time of each failed registration. The timeline omits retries.
-    rejections: &'r [(String, String, u64)],
+    rejections: &'r [Rejection],
     recording: &'r Recording,
     at: u64,
     /// Later than `at` if this is the state before the steps at the time of the sample.
