@@ -254,6 +254,20 @@ fn other_producers_batches_do_not_explain_a_rejected_retry() {
     assert_eq!(run.known_causes, []);
 }
 
+/// The follower that truncated has left the ISR, so the leader does not use its old offset.
+#[test]
+fn a_reelected_leader_without_such_a_follower_explains_nothing() {
+    let injected_bug =
+        "[cluster]\nkafka-mechanisms = { injected-bugs = [\"commits-without-followers\"] }";
+    let stop = "steps = [\n{ at = '26s', do = 'stop', nodes = 'kafka-2', for = '12s' },";
+    let source = source_of(scenario_of(KnownIssue::ReelectedLeaderTrustsOldOffsets));
+    let run =
+        run_accepting(&source.replace("[cluster]", injected_bug).replace("steps = [", stop), "*");
+    assert_eq!(run.known_causes, []);
+    assert_eq!(run.accepted, []);
+    assert!(run.violations.iter().any(|it| it.invariant == "leader-isr-has-committed-records"));
+}
+
 #[test]
 fn the_stall_of_a_client_does_not_explain_that_a_server_has_not_recovered() {
     let source = source_of(scenario_of(KnownIssue::NewPartitionsUnnoticed));

@@ -1,7 +1,7 @@
 //! Known issues that let replicas diverge, or that put a replica without all records into the ISR.
 
 use broker::event::BrokerEvent;
-use history::kafka::{ObservedPartition, ObservedReplica, ReplicaRole, StateChange};
+use history::kafka::{BrokerKey, ObservedPartition, ObservedReplica, ReplicaRole, StateChange};
 use history::{History, KafkaState, MetadataOwner};
 use kafka_wire::id::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition};
 use machine::{Duration, SortedMap, SortedSet};
@@ -26,8 +26,9 @@ pub(super) struct ReplicaCauses {
     unconfirmed: SortedMap<ReplicaOnNode, Vec<BrokerId>>,
     /// The leader epoch and the incarnation in which each follower was last proposed for the ISR.
     proposed: SortedMap<ReplicaOnNode, (LeaderEpoch, u64)>,
-    /// The replaced leaders that still lead, although a follower has truncated their records.
-    outdated_leaders: SortedSet<ReplicaOnNode>,
+    /// The replaced leaders that still lead, each with the followers that have truncated its
+    /// records.
+    outdated_leaders: SortedMap<ReplicaOnNode, SortedSet<BrokerKey>>,
 }
 
 impl ReplicaCauses {
@@ -50,21 +51,22 @@ impl ReplicaCauses {
                 self.controllers.insert(node, *controller_epoch);
             }
             BrokerEvent::BecameFollower { partition, .. }
-            | BrokerEvent::ReplicaStopped { partition, .. } => {
+            | BrokerEvent::ReplicaStopped { partition, deleted: true } => {
                 self.outdated_leaders.remove(&(partition.clone(), node));
             }
             BrokerEvent::LogsLoaded { .. } => {
-                self.outdated_leaders.retain(|(_, leader)| *leader != node);
+                self.outdated_leaders.retain(|(_, leader), _| *leader != node);
                 self.previous_controllers.insert(node, self.controllers.remove(&node)?);
             }
             BrokerEvent::BecameLeader { partition, .. } => {
                 let leader = replica(partition)?;
                 let at = (partition.clone(), node);
-                let is_outdated = self.outdated_leaders.remove(&at);
+                let truncated = self.outdated_leaders.remove(&at).unwrap_or_default();
                 if let Some(issue) = self.reused_epoch(at.clone(), leader, kafka) {
                     self.resumed.insert(at, (leader.epoch, issue));
                 }
-                if is_outdated {
+                // Any other follower joins the ISR by a fetch, which replaces its old offset.
+                if leader.isr_keys.iter().any(|follower| truncated.contains(follower)) {
                     return Some(KnownIssue::ReelectedLeaderTrustsOldOffsets);
                 }
                 return hidden_epoch_start(leader, find(partition)?);
@@ -140,13 +142,14 @@ impl ReplicaCauses {
                 for (replica, broker) in partition.replicas.iter().zip(&kafka.brokers) {
                     let is_replaced = replica.role == ReplicaRole::Leading && replica.epoch < epoch;
                     if is_replaced && replica.log.end() > *to {
-                        self.outdated_leaders.insert((partition.name.clone(), broker.node));
+                        let leader = (partition.name.clone(), broker.node);
+                        self.outdated_leaders.entry(leader).or_default().insert(at.broker);
                     }
                 }
                 None
             }
             StateChange::TopicRemoved(topic) => {
-                self.outdated_leaders.retain(|(name, _)| name.topic != *topic);
+                self.outdated_leaders.retain(|(name, _), _| name.topic != *topic);
                 self.led.retain(|(name, _), _| name.topic != *topic);
                 self.resumed.retain(|(name, _), _| name.topic != *topic);
                 self.proposed.retain(|(name, _), _| name.topic != *topic);

@@ -431,9 +431,9 @@ known_issues! {
         what_happens: "A leader that is replaced and elected again, without becoming a follower in \
             between, keeps its followers' old log end offsets. It commits records that they have \
             since truncated, so that an in-sync replica lacks them.",
-        affects: "Kafka in ZooKeeper mode",
+        affects: "Kafka with ZooKeeper; not examined in KRaft mode",
         releases: WITH_ZOOKEEPER,
-        source: "ReplicaManager.makeFollowers, Replica.resetReplicaState",
+        source: "ReplicaManager.makeFollowers, Partition.makeLeader, Replica.resetReplicaState",
         workaround: "Restart a leader that has been cut off from the controller, before it can be \
             elected again.",
         evidence: Evidence::SeenOnKafkaJars(&["3.9.2"]),
