@@ -61,7 +61,8 @@ fn a_lagging_former_leader_is_not_described_as_an_ordinary_follower() {
         let (run, rejections) = record(&Case::new(&scenario, &cluster, AWAITS_PREDECESSOR));
         for (subject, phases) in &run.impact.phases {
             for phase in phases {
-                let [lags @ Condition::FollowerLags { partition, .. }, unaware] = &phase.chain[..]
+                let [lags @ Condition::FollowerLags { partition, .. }, unaware, ..] =
+                    &phase.chain[..]
                 else {
                     continue;
                 };

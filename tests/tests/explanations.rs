@@ -563,3 +563,28 @@ fn stalled_zookeeper_disks_explain_a_late_failover() {
     let expected = ["because zk-1, zk-2 and zk-3 were blocked by a stalled disk"];
     assert_mentions(&report(70, &cluster, &[PRODUCER], steps), &expected, &[]);
 }
+
+/// kafka-3 is the controller. It moves the leadership from kafka-1 to kafka-2 at 22 s.
+#[test]
+fn a_replica_that_missed_an_election_is_not_explained_by_the_usual_lag() {
+    let cluster = "zookeeper = 1\nbrokers = 4\nreplica-lag = '100ms'\n\
+                   kafka-config = { 'auto.leader.rebalance.enable' = false }\n\
+                   topics = [{ name = 't', replicas = [[1, 2, 4]] }]";
+    let early = ("early", "produce = { topic = 't', acks = 1, rate = '50/s' }");
+    let late = (
+        "late",
+        "start = '25s'\nbootstrap = ['kafka-2:9092']\nproduce = { topic = 't', idempotent = false }",
+    );
+    for (node, reason) in
+        [("kafka-4", "was cut off from kafka-3"), ("kafka-1", "had been replaced")]
+    {
+        let steps = format!(
+            "{{ at = '18s', do = 'reassign-partitions', topic = 't', replicas = [[2, 1, 4]] }}, \
+             {{ at = '20s', do = 'partition', from = '{node}', to = 'kafka-3' }}, \
+             {{ at = '22s', do = 'elect-leaders', topic = 't', bootstrap = ['kafka-3:9092'] }}"
+        );
+        let report = report(45, cluster, &[early, late], &steps);
+        let (waits, reason) = (format!("waited for {node}"), format!("because {node} {reason}"));
+        assert_mentions(&report, &[&waits, &reason], &["replica-lag is"]);
+    }
+}

@@ -90,7 +90,7 @@ impl fmt::Display for Condition {
                 format!("{client} still took {leader} for the leader of {partition}")
             }
             Self::UnawareOfSuccessor { node } => {
-                format!("{node} had not learnt that it was replaced")
+                format!("{node} had been replaced, but still acted as the leader")
             }
             Self::NoKnownBroker { client, is_bootstrapping: true } => {
                 format!("{client} could use none of its bootstrap.servers")

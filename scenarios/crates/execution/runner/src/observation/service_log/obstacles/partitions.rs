@@ -2,7 +2,7 @@
 
 use broker::topic_names::TRANSACTION_STATE;
 use history::MetadataOwner;
-use history::kafka::{ObservedPartition, ReplicaRole};
+use history::kafka::{ObservedPartition, ObservedReplica, ReplicaRole};
 use machine::Duration;
 use report::condition::{Absence, AbsentNode, Condition, NamedSetting};
 use world::NodeId;
@@ -132,19 +132,33 @@ impl Question<'_> {
 
     /// The follower that holds back the high watermark, if nothing keeps it from fetching.
     pub(super) fn why_uncommitted(&self, partition: &ObservedPartition) -> Option<Chain> {
-        let leader = partition.leader_replica()?;
-        let ends = leader
-            .isr_keys
-            .iter()
-            .filter_map(|key| Some((partition.replica(*key)?.log.end(), *key)));
-        let (_, key) = ends.min().filter(|(end, _)| *end < leader.log.end())?;
-        let follower = self.kafka().broker(key).name.clone();
-        let reasons = if partition.replica(key)?.role == ReplicaRole::Leading {
-            vec![Condition::UnawareOfSuccessor { node: follower.clone() }]
-        } else {
+        let kafka = self.kafka();
+        let leader_key = partition.confirmed_leader?;
+        let leader = partition.replica(leader_key)?;
+        let follows_leader = |replica: &ObservedReplica| {
+            replica.role == ReplicaRole::Following(kafka.broker(leader_key).id)
+                && replica.epoch == leader.epoch
+        };
+        let keys = leader.isr_keys.iter().filter(|key| **key != leader_key);
+        let followers = keys.filter_map(|key| Some((*key, partition.replica(*key)?)));
+
+        // A replica that has missed the election holds it back however long its log is.
+        let is_waiting = leader.high_watermark < leader.log.end();
+        let uninformed = followers.clone().find(|(_, it)| is_waiting && !follows_leader(it));
+        let behind = followers.filter(|(_, it)| it.log.end() < leader.log.end());
+        let (key, replica) = uninformed.or(behind.min_by_key(|(key, it)| (it.log.end(), *key)))?;
+
+        let (node, follower) = (kafka.broker(key).node, kafka.broker(key).name.clone());
+        let mut reasons = if follows_leader(replica) {
             let lag = self.deployment.replica_lag().as_millis();
             configured((lag > 0).then(|| own_setting("replica-lag", format!("{lag}ms"))))
+        } else {
+            let cut = kafka.controller_node().and_then(|other| self.cut_between(node, other));
+            cut.map(|cut| self.all_absent(vec![cut])).unwrap_or_default()
         };
+        if replica.role == ReplicaRole::Leading {
+            reasons.insert(0, Condition::UnawareOfSuccessor { node: follower.clone() });
+        }
         let partition = partition.name.to_string();
         Some(because(Condition::FollowerLags { partition, follower }, reasons))
     }
