@@ -36,8 +36,8 @@ fn the_chains_of_the_library_are_true() {
 #[ignore = "full suite"]
 fn the_chains_of_random_runs_are_true() {
     let mut found = Checked::default();
-    // A failed start takes long, metadata is lost, a failed connection is out of date, and a session
-    // expires as a server starts.
+    // A failed start takes long, metadata is lost, a failed connection is out of date, and a
+    // session expires as a server starts.
     let rare = [600_446, 700_746, 810_618, 30_000_516, AWAITS_PREDECESSOR];
     for seed in seeds_or(1..=8).into_iter().chain(rare) {
         for version in ["3.9-zookeeper", "4.4-kraft"] {
