@@ -145,7 +145,7 @@ fn every_xtask_check_is_in_a_tier() {
     );
 }
 
-/// The merge tier runs ignored tests, so a test cannot be switched off this way.
+/// The full suite runs ignored tests, so a test cannot be switched off this way.
 #[test]
 fn only_the_full_suite_is_ignored() {
     for path in files(&root(), ".rs") {

@@ -4,7 +4,7 @@
 mod applications;
 mod bystanders;
 mod chains;
-
+mod ci_tiers;
 mod conditions;
 mod data_and_limits;
 mod determinism;

@@ -468,6 +468,27 @@ fn a_cycle_through_re_exports_is_found() {
     }
 }
 
+/// Cargo does not notice a test file that no `mod` declares.
+#[test]
+fn every_test_file_is_compiled() {
+    let mut missing = Vec::new();
+    for main in files(&root(), "main.rs") {
+        if !relative_path(&main).contains("tests/") {
+            continue;
+        }
+        let directory = main.parent().expect("the file is in a directory");
+        let declared = read(&main);
+        for path in files(directory, ".rs").iter().filter(|path| path.parent() == Some(directory)) {
+            let name = tests::stem(path);
+            // `limits` is an executable of its own.
+            if !["main", "limits"].contains(&name) && !declared.contains(&format!("mod {name};")) {
+                missing.push(relative_path(path));
+            }
+        }
+    }
+    assert_none("test files that are not compiled", missing);
+}
+
 #[test]
 fn protocol_crates_are_independent_of_their_environment() {
     let outside = [
