@@ -61,8 +61,11 @@ fn a_lagging_former_leader_is_not_described_as_an_ordinary_follower() {
         let (run, rejections) = record(&Case::new(&scenario, &cluster, AWAITS_PREDECESSOR));
         for (subject, phases) in &run.impact.phases {
             for phase in phases {
-                let [lags @ Condition::FollowerLags { partition, .. }, unaware, ..] =
-                    &phase.chain[..]
+                let [
+                    lags @ Condition::FollowerLags { partition, .. },
+                    unaware @ Condition::UnawareOfSuccessor { .. },
+                    ..,
+                ] = &phase.chain[..]
                 else {
                     continue;
                 };
@@ -300,6 +303,7 @@ impl State<'_> {
             Condition::AwaitsUncleanElection { .. } => leader.is_none(),
             Condition::PausesBeforeConnecting { client } => self.client_state(client).is_some(),
             Condition::ReadsFromFollower { follower, .. } => leader != Some(follower),
+            Condition::FollowerLags { follower, .. } if self.is_stopped(follower) => false,
             Condition::FollowerLags { follower, .. }
                 if next == Some(&Condition::UnawareOfSuccessor { node: follower.clone() }) =>
             {
@@ -425,6 +429,13 @@ impl State<'_> {
             }
             other => panic!("this test does not know {other:?}"),
         }
+    }
+
+    fn is_stopped(&self, node: &str) -> bool {
+        let states = [Absence::Down, Absence::Paused].into_iter();
+        states
+            .map(|state| AbsentNode { node: node.to_owned(), state })
+            .any(|it| self.is_absent(&it))
     }
 
     fn has_stall(&self, node: &String) -> bool {

@@ -570,21 +570,28 @@ fn a_replica_that_missed_an_election_is_not_explained_by_the_usual_lag() {
     let cluster = "zookeeper = 1\nbrokers = 4\nreplica-lag = '100ms'\n\
                    kafka-config = { 'auto.leader.rebalance.enable' = false }\n\
                    topics = [{ name = 't', replicas = [[1, 2, 4]] }]";
-    let early = ("early", "produce = { topic = 't', acks = 1, rate = '50/s' }");
+    let early = ("early", "produce = { topic = 't', acks = 1, rate = '50/s', batches = 1020 }");
     let late = (
         "late",
         "start = '25s'\nbootstrap = ['kafka-2:9092']\nproduce = { topic = 't', idempotent = false }",
     );
-    for (node, reason) in
-        [("kafka-4", "was cut off from kafka-3"), ("kafka-1", "had been replaced")]
-    {
+    // Its records keep the other follower behind.
+    let busy = "start = '25s'\nbootstrap = ['kafka-2:9092']\n\
+                produce = { topic = 't', acks = 1, rate = '2/s' }";
+    let pause = "{ at = '24s', do = 'pause', nodes = 'kafka-1' }";
+    for (node, later, expected) in [
+        ("kafka-4", "", ["waited for kafka-4", "because kafka-4 was cut off from kafka-3"]),
+        ("kafka-1", "", ["waited for kafka-1", "because kafka-1 had been replaced"]),
+        ("kafka-1", pause, ["kafka-1 was paused and the leader", "session of kafka-1"]),
+    ] {
         let steps = format!(
             "{{ at = '18s', do = 'reassign-partitions', topic = 't', replicas = [[2, 1, 4]] }}, \
              {{ at = '20s', do = 'partition', from = '{node}', to = 'kafka-3' }}, \
-             {{ at = '22s', do = 'elect-leaders', topic = 't', bootstrap = ['kafka-3:9092'] }}"
+             {{ at = '22s', do = 'elect-leaders', topic = 't', bootstrap = ['kafka-3:9092'] }}, \
+             {later}"
         );
-        let report = report(45, cluster, &[early, late], &steps);
-        let (waits, reason) = (format!("waited for {node}"), format!("because {node} {reason}"));
-        assert_mentions(&report, &[&waits, &reason], &["replica-lag is"]);
+        let report = report(40, cluster, &[early, late, ("busy", busy)], &steps);
+        assert_mentions(&report, &expected, &["replica-lag is"]);
+        assert!(later.is_empty() || !report.contains("acted as the leader"), "{report}");
     }
 }

@@ -142,13 +142,24 @@ impl Question<'_> {
         let keys = leader.isr_keys.iter().filter(|key| **key != leader_key);
         let followers = keys.filter_map(|key| Some((*key, partition.replica(*key)?)));
 
-        // A replica that has missed the election holds it back however long its log is.
+        // A replica that has missed the election holds it back even with a longer log. One with the
+        // same log may have reported all of it before.
         let is_waiting = leader.high_watermark < leader.log.end();
-        let uninformed = followers.clone().find(|(_, it)| is_waiting && !follows_leader(it));
+        let uninformed = followers
+            .clone()
+            .find(|(_, it)| is_waiting && !follows_leader(it) && it.log.end() != leader.log.end());
         let behind = followers.filter(|(_, it)| it.log.end() < leader.log.end());
         let (key, replica) = uninformed.or(behind.min_by_key(|(key, it)| (it.log.end(), *key)))?;
 
         let (node, follower) = (kafka.broker(key).node, kafka.broker(key).name.clone());
+        let leader_node = kafka.broker(leader_key).node;
+        let absent = self.absence_of_follower(node, leader_node, partition);
+        let partition = partition.name.to_string();
+        if let Some(follower) = absent.filter(|absent| absent.state != Absence::Stopping) {
+            let reasons = self.why_still_in_isr(node, leader_node).unwrap_or_default();
+            return Some(because(Condition::FollowerAbsent { partition, follower }, reasons));
+        }
+
         let mut reasons = if follows_leader(replica) {
             let lag = self.deployment.replica_lag().as_millis();
             configured((lag > 0).then(|| own_setting("replica-lag", format!("{lag}ms"))))
@@ -159,7 +170,6 @@ impl Question<'_> {
         if replica.role == ReplicaRole::Leading {
             reasons.insert(0, Condition::UnawareOfSuccessor { node: follower.clone() });
         }
-        let partition = partition.name.to_string();
         Some(because(Condition::FollowerLags { partition, follower }, reasons))
     }
 
