@@ -253,6 +253,9 @@ impl State<'_> {
                     && stored.is_some_and(|(it, _)| it.served_by.at(at).is_none_or(Option::is_none))
             }
             // The leader learns of the stored ISR later, but no earlier.
+            Condition::FollowerAbsent { follower, .. } if follower.state == Absence::CatchingUp => {
+                self.is_absent(follower) && self.leads(&follower.node, stored) != Some(true)
+            }
             Condition::FollowerAbsent { follower: node, .. }
             | Condition::AwaitsResponse { broker: node, .. } => self.is_absent(node),
             Condition::UnderMinIsr { in_sync, setting, .. } => {

@@ -595,3 +595,52 @@ fn a_replica_that_missed_an_election_is_not_explained_by_the_usual_lag() {
         assert!(later.is_empty() || !report.contains("acted as the leader"), "{report}");
     }
 }
+
+/// Returns the report about a single write at 24.2 s, to kafka-1 with followers 2 and 4.
+fn report_of_one_write(cluster: &str, others: &[(&str, &str)], steps: &str) -> String {
+    let cluster = format!(
+        "zookeeper = 1\nbrokers = 4\n{cluster}\n\
+         kafka-config = {{ 'auto.leader.rebalance.enable' = false }}\n\
+         topics = [{{ name = 't', replicas = [[1, 2, 4]] }}]"
+    );
+    let producer = "start = '24.2s'\nbootstrap = ['kafka-1:9092']\n\
+                    produce = { topic = 't', idempotent = false, batches = 1 }";
+    report(40, &cluster, &[&[("late", producer)], others].concat(), steps)
+}
+
+/// Starts a leader epoch of which kafka-4 does not hear.
+fn missed_epoch(second: u32) -> String {
+    format!(
+        "{{ at = '{second}s', do = 'partition', from = 'kafka-4', to = 'kafka-3' }}, \
+         {{ at = '{second}.5s', do = 'reassign-partitions', topic = 't', replicas = [[1, 4, 2]], \
+            bootstrap = ['kafka-3:9092'] }}"
+    )
+}
+
+#[test]
+fn a_follower_that_has_reported_every_record_is_not_blamed() {
+    let slow = "{ at = '22s', do = 'latency', from = 'kafka-1', to = 'kafka-2', latency = '12s' }";
+    let report = report_of_one_write("", &[], &format!("{slow}, {}", missed_epoch(25)));
+    assert_mentions(&report, &["waited for kafka-2"], &["waited for kafka-4"]);
+
+    // kafka-4 has the record too, but its next fetch is delayed.
+    let steps = "\
+        { at = '23.99s', do = 'latency', from = 'kafka-4', to = 'kafka-1', latency = '500ms' }, \
+        { at = '24.6s', do = 'latency', from = 'kafka-4', to = 'kafka-1', latency = '20s' }, \
+        { at = '26s', do = 'pause', nodes = 'kafka-2' }";
+    let report = report_of_one_write("", &[], steps);
+    assert_mentions(&report, &["waited for kafka-4"], &["kafka-2 was paused and"]);
+}
+
+#[test]
+fn a_missed_epoch_is_only_blamed_if_it_fences_the_follower() {
+    let busy = ("busy", "produce = { topic = 't', acks = 1, rate = '20/s' }");
+    let slow = "{ at = '23s', do = 'latency', from = 'kafka-1', to = 'kafka-4', latency = '8s' }";
+    for (fencing, is_blamed) in [("first-fetch", false), ("on", true)] {
+        let cluster = format!("kafka-mechanisms = {{ fetch-fencing = '{fencing}' }}");
+        let report =
+            report_of_one_write(&cluster, &[busy], &format!("{slow}, {}", missed_epoch(20)));
+        assert_mentions(&report, &["waited for kafka-4"], &[]);
+        assert_eq!(report.contains("because kafka-4 was cut off"), is_blamed, "{report}");
+    }
+}

@@ -3,7 +3,7 @@
 //! Components react to each input with events and outputs. Those are handled, along with queued
 //! requests, before the next input.
 
-use kafka_wire::id::{BrokerEpoch, BrokerId, TopicPartition};
+use kafka_wire::id::{BrokerEpoch, BrokerId, Offset, TopicPartition};
 use machine::{Countdowns, Input, Instant, Machine, Scrape};
 use serde::Serialize;
 
@@ -56,6 +56,18 @@ impl KafkaProcess {
     /// What a group is waiting for, if this broker has loaded the group.
     pub fn group_status(&self, group: &str) -> Option<crate::GroupStatus> {
         self.server.as_ref()?.broker().group_coordinator.status_of(group)
+    }
+
+    /// The offset of a follower's last fetch, if this broker leads the partition. It is negative
+    /// before the first fetch, and while the follower copies pre-existing data.
+    pub fn reported_offset(&self, partition: &TopicPartition, id: BrokerId) -> Option<Offset> {
+        self.server.as_ref()?.broker().replica_manager.reported_offset(partition, id)
+    }
+
+    /// Whether this broker follows a partition, and has not been fenced by its leader.
+    pub fn is_fetching(&self, partition: &TopicPartition) -> bool {
+        let server = self.server.as_ref();
+        server.is_some_and(|server| server.broker().replica_manager.is_fetching(partition))
     }
 
     /// Whether this broker's follower of a partition waits before it fetches again.

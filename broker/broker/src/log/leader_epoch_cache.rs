@@ -57,7 +57,7 @@ impl LeaderEpochCache {
     ///
     /// Kafka replaces the file before it appends an epoch's first batch (`UnifiedLog.append`), but
     /// the model does not wait for that. So this also adds a missing epoch if the next higher one
-    /// has been truncated from the log.
+    /// has no batch in this segment.
     pub fn recover(&mut self, epochs: &[(LeaderEpoch, Offset)]) -> bool {
         let mut has_changed = false;
         for &(epoch, start) in epochs {

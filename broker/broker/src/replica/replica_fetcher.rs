@@ -247,6 +247,10 @@ impl ReplicaFetcher {
         self.partition_states.get(&index).is_some_and(|state| state.delayed_until.is_some())
     }
 
+    pub fn has_partition(&self, index: PartitionIndex) -> bool {
+        self.partition_states.contains_key(&index)
+    }
+
     pub fn is_idle(&self) -> bool {
         self.partition_states.is_empty()
     }

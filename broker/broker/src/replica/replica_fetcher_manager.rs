@@ -30,6 +30,10 @@ impl ReplicaFetcherManager {
         self.fetchers.values().map(ReplicaFetcher::max_lag).max().unwrap_or(0)
     }
 
+    pub fn is_fetching(&self, index: PartitionIndex) -> bool {
+        self.fetchers.values().any(|fetcher| fetcher.has_partition(index))
+    }
+
     pub fn is_delayed(&self, index: PartitionIndex) -> bool {
         self.fetchers.values().any(|fetcher| fetcher.is_delayed(index))
     }

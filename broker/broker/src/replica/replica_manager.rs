@@ -14,7 +14,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use kafka_wire::fetch::{FetchRequest, FetchResponse};
-use kafka_wire::id::{BrokerEpoch, ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid};
+use kafka_wire::id::{
+    BrokerEpoch, BrokerId, ControllerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid,
+};
 use kafka_wire::messages as m;
 use kafka_wire::produce::{CurrentLeader, ProduceRequest};
 use kafka_wire::{Partitions, Response, error};
@@ -208,6 +210,17 @@ impl ReplicaManager {
                 leader.list_countdowns(log_end, self.config.replica_lag_max, countdowns);
             }
         }
+    }
+
+    pub fn reported_offset(&self, partition: &TopicPartition, id: BrokerId) -> Option<Offset> {
+        let index = self.partitions.index_of(&partition.topic, partition.partition)?;
+        let mut followers = self.partitions.get(index)?.leader()?.followers.iter();
+        followers.find(|follower| follower.id == id).map(|follower| follower.log_end_offset)
+    }
+
+    pub fn is_fetching(&self, partition: &TopicPartition) -> bool {
+        let index = self.partitions.index_of(&partition.topic, partition.partition);
+        index.is_some_and(|index| self.fetcher_manager.is_fetching(index))
     }
 
     pub fn is_fetch_delayed(&self, partition: &TopicPartition) -> bool {

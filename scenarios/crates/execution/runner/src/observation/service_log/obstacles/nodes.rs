@@ -1,6 +1,6 @@
 //! Why a node cannot do its work.
 
-use history::kafka::ObservedPartition;
+use history::kafka::{ObservedPartition, ReplicaRole};
 use history::{History, MetadataOwner};
 use report::condition::{Absence, AbsentNode, Condition};
 use world::NodeId;
@@ -72,10 +72,14 @@ impl Question<'_> {
         self.absence(node).or_else(|| self.cut_between(node, leader)).or_else(|| {
             let broker = self.kafka().broker_on(node)?;
             let directory = broker.log_dir_of(&partition.name);
+            let replica = self.kafka().broker_by_id(broker.id).and_then(|it| partition.replica(it));
             let state = if broker.is_stopping {
                 Absence::Stopping
             } else if self.deployment.world.has_stalled_disk_at(node, directory) {
                 Absence::StalledDisk
+            } else if replica.is_some_and(|replica| replica.role == ReplicaRole::Leading) {
+                // It does not fetch, so neither a backlog nor the leader's address delays it.
+                return None;
             } else if *now < broker.catches_up_until
                 || transfers.is_catching_up(node, Some(&partition.name), *now)
             {

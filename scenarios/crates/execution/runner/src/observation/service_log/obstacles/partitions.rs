@@ -2,7 +2,7 @@
 
 use broker::topic_names::TRANSACTION_STATE;
 use history::MetadataOwner;
-use history::kafka::{ObservedPartition, ObservedReplica, ReplicaRole};
+use history::kafka::{BrokerKey, ObservedPartition, ReplicaRole};
 use machine::Duration;
 use report::condition::{Absence, AbsentNode, Condition, NamedSetting};
 use world::NodeId;
@@ -90,15 +90,8 @@ impl Question<'_> {
             return self.under_min_isr(partition, leader, in_sync);
         }
 
-        // A follower with every record still has to report that in its next fetch.
-        let end_of = |key| partition.replica(key).map(|follower| follower.log.end());
-        let shortest = replica.isr_keys.iter().filter_map(|key| end_of(*key)).min()?;
-        let is_unreported = shortest == replica.log.end() && replica.high_watermark < shortest;
-        let lagging = replica.isr_keys.iter().filter(|key| {
-            kafka.broker(**key).node != leader
-                && end_of(**key).is_some_and(|end| is_unreported || end < replica.log.end())
-        });
-        let mut lagging = lagging.map(|key| kafka.broker(*key).node);
+        let awaited = self.awaited_followers(partition);
+        let mut lagging = awaited.iter().map(|key| kafka.broker(*key).node);
         let absent = lagging.clone().find_map(|node| {
             let absent = self.absence_of_follower(node, leader, partition)?;
             // A broker keeps fetching during its controlled shutdown.
@@ -130,37 +123,46 @@ impl Question<'_> {
         is_due.then(|| vec![Condition::AwaitsUncleanElection { setting }])
     }
 
+    /// The in-sync followers that have not reported all uncommitted records, slowest first.
+    ///
+    /// The leader goes by the offsets of their last fetches, not by their logs: one that has missed
+    /// the election may have a longer log, and one with every record has yet to say so.
+    fn awaited_followers(&self, partition: &ObservedPartition) -> Vec<BrokerKey> {
+        let kafka = self.kafka();
+        let reported_by = |key: BrokerKey| {
+            let leader = self.kafka_process(kafka.broker(partition.confirmed_leader?).node)?;
+            leader.reported_offset(&partition.name, kafka.broker(key).id)
+        };
+        let Some(leader) = partition.leader_replica() else { return Vec::new() };
+        let end = leader.log.end();
+        let mut awaited = leader.isr_keys.clone();
+        awaited.retain(|key| {
+            leader.high_watermark < end && reported_by(*key).is_some_and(|offset| offset < end)
+        });
+        awaited.sort_by_key(|key| (reported_by(*key), *key));
+        awaited
+    }
+
     /// The follower that holds back the high watermark, if nothing keeps it from fetching.
     pub(super) fn why_uncommitted(&self, partition: &ObservedPartition) -> Option<Chain> {
         let kafka = self.kafka();
-        let leader_key = partition.confirmed_leader?;
-        let leader = partition.replica(leader_key)?;
-        let follows_leader = |replica: &ObservedReplica| {
-            replica.role == ReplicaRole::Following(kafka.broker(leader_key).id)
-                && replica.epoch == leader.epoch
-        };
-        let keys = leader.isr_keys.iter().filter(|key| **key != leader_key);
-        let followers = keys.filter_map(|key| Some((*key, partition.replica(*key)?)));
-
-        // A replica that has missed the election holds it back even with a longer log. One with the
-        // same log may have reported all of it before.
-        let is_waiting = leader.high_watermark < leader.log.end();
-        let uninformed = followers
-            .clone()
-            .find(|(_, it)| is_waiting && !follows_leader(it) && it.log.end() != leader.log.end());
-        let behind = followers.filter(|(_, it)| it.log.end() < leader.log.end());
-        let (key, replica) = uninformed.or(behind.min_by_key(|(key, it)| (it.log.end(), *key)))?;
+        let leader = kafka.broker(partition.confirmed_leader?);
+        let key = *self.awaited_followers(partition).first()?;
+        let replica = partition.replica(key)?;
 
         let (node, follower) = (kafka.broker(key).node, kafka.broker(key).name.clone());
-        let leader_node = kafka.broker(leader_key).node;
-        let absent = self.absence_of_follower(node, leader_node, partition);
+        let absent = self.absence_of_follower(node, leader.node, partition);
+        // Before Kafka 2.5, a follower that has missed only an epoch keeps fetching (KAFKA-9338).
+        let follows_leader = replica.role == ReplicaRole::Following(leader.id)
+            && (replica.epoch == partition.leader_replica()?.epoch
+                || self.kafka_process(node).is_some_and(|it| it.is_fetching(&partition.name)));
         let partition = partition.name.to_string();
         if let Some(follower) = absent.filter(|absent| absent.state != Absence::Stopping) {
-            let reasons = self.why_still_in_isr(node, leader_node).unwrap_or_default();
+            let reasons = self.why_still_in_isr(node, leader.node).unwrap_or_default();
             return Some(because(Condition::FollowerAbsent { partition, follower }, reasons));
         }
 
-        let mut reasons = if follows_leader(replica) {
+        let mut reasons = if follows_leader {
             let lag = self.deployment.replica_lag().as_millis();
             configured((lag > 0).then(|| own_setting("replica-lag", format!("{lag}ms"))))
         } else {
