@@ -644,3 +644,14 @@ fn a_missed_epoch_is_only_blamed_if_it_fences_the_follower() {
         assert_eq!(report.contains("because kafka-4 was cut off"), is_blamed, "{report}");
     }
 }
+
+#[test]
+fn a_follower_that_still_fetches_from_a_dead_leader_is_not_explained_by_its_backoff() {
+    let steps = "{ at = '15s', do = 'partition', from = 'kafka-4', to = 'kafka-3' }, \
+                 { at = '16s', do = 'kill', nodes = 'kafka-1' }";
+    let cluster = "zookeeper = 1\nbrokers = 4\ntopics = [{ name = 't', replicas = [[1, 2, 4]] }]";
+    let producer = "start = '38s'\nbootstrap = ['kafka-2:9092']\n\
+                    produce = { topic = 't', idempotent = false }";
+    let report = report(55, cluster, &[("late", producer)], steps);
+    assert_mentions(&report, &["because kafka-4 was cut off from kafka-3"], &["backed off"]);
+}

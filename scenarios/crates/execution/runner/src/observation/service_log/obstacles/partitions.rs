@@ -91,14 +91,18 @@ impl Question<'_> {
         }
 
         let awaited = self.awaited_followers(partition);
-        let mut lagging = awaited.iter().map(|key| kafka.broker(*key).node);
-        let absent = lagging.clone().find_map(|node| {
+        let absent = awaited.iter().map(|key| kafka.broker(*key).node).find_map(|node| {
             let absent = self.absence_of_follower(node, leader, partition)?;
             // A broker keeps fetching during its controlled shutdown.
             (absent.state != Absence::Stopping).then_some((node, absent))
         });
         let Some((node, follower)) = absent else {
-            return lagging.find_map(|node| self.why_not_fetching(node, leader, partition));
+            // The fetches of a follower that has missed the election fail for another reason.
+            let role = ReplicaRole::Following(state.leader);
+            return awaited
+                .iter()
+                .filter(|key| partition.replica(**key).is_some_and(|it| it.role == role))
+                .find_map(|key| self.why_not_fetching(kafka.broker(*key).node, leader, partition));
         };
         // A leader that is cut off from the rest cannot shrink its ISR, and is replaced instead.
         if follower.state == Absence::CutOffFrom(self.name_of(leader)) && self.is_silent(leader) {
@@ -136,8 +140,10 @@ impl Question<'_> {
         let Some(leader) = partition.leader_replica() else { return Vec::new() };
         let end = leader.log.end();
         let mut awaited = leader.isr_keys.clone();
+        awaited.retain(|key| Some(*key) != partition.confirmed_leader);
+        // A broker with a new id has reported nothing, and the leader still waits for its old one.
         awaited.retain(|key| {
-            leader.high_watermark < end && reported_by(*key).is_some_and(|offset| offset < end)
+            leader.high_watermark < end && reported_by(*key).is_none_or(|offset| offset < end)
         });
         awaited.sort_by_key(|key| (reported_by(*key), *key));
         awaited
@@ -148,13 +154,14 @@ impl Question<'_> {
         let kafka = self.kafka();
         let leader = kafka.broker(partition.confirmed_leader?);
         let key = *self.awaited_followers(partition).first()?;
-        let replica = partition.replica(key)?;
+        let replica = partition.replica(key);
+        let role = replica.map(|replica| replica.role);
 
         let (node, follower) = (kafka.broker(key).node, kafka.broker(key).name.clone());
         let absent = self.absence_of_follower(node, leader.node, partition);
         // Before Kafka 2.5, a follower that has missed only an epoch keeps fetching (KAFKA-9338).
-        let follows_leader = replica.role == ReplicaRole::Following(leader.id)
-            && (replica.epoch == partition.leader_replica()?.epoch
+        let follows_leader = role == Some(ReplicaRole::Following(leader.id))
+            && (replica?.epoch == partition.leader_replica()?.epoch
                 || self.kafka_process(node).is_some_and(|it| it.is_fetching(&partition.name)));
         let partition = partition.name.to_string();
         if let Some(follower) = absent.filter(|absent| absent.state != Absence::Stopping) {
@@ -169,7 +176,7 @@ impl Question<'_> {
             let cut = kafka.controller_node().and_then(|other| self.cut_between(node, other));
             cut.map(|cut| self.all_absent(vec![cut])).unwrap_or_default()
         };
-        if replica.role == ReplicaRole::Leading {
+        if role == Some(ReplicaRole::Leading) {
             reasons.insert(0, Condition::UnawareOfSuccessor { node: follower.clone() });
         }
         Some(because(Condition::FollowerLags { partition, follower }, reasons))
