@@ -95,6 +95,18 @@ fn a_bug_beside_a_tolerated_behaviour_is_found() {
             "isr-joined-too-early",
         ),
         (
+            "recovery-point-outlives-its-replica",
+            22_012_560,
+            "recovery-drops-last-batch",
+            "flushed-record-lost",
+        ),
+        (
+            "isr-write-arrives-after-the-session-expired",
+            22_012_089,
+            "commits-without-followers",
+            "isr-has-committed-records",
+        ),
+        (
             "offset-commit-awaits-its-marker",
             5_038_745,
             "loads-no-offsets",

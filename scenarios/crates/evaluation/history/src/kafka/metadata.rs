@@ -9,7 +9,7 @@ use kafka_wire::id::{BrokerId, Offset, TopicPartition};
 use machine::{Instant, SortedMap};
 use report::impact::{LowestRedundancy, Redundancy};
 
-use super::{Assignment, BrokerKey, KafkaState, ObservedPartition, PartitionKey, StateChange};
+use super::{Assignment, KafkaState, ObservedPartition, PartitionKey, StateChange};
 
 /// The system whose committed state is authoritative for brokers, topics and partition leaders.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -103,9 +103,6 @@ impl KafkaState {
     ) {
         let leader = self.broker_by_id(now.leader);
         let isr = self.broker_keys(&now.isr);
-        if self.metadata_owner() == MetadataOwner::ZooKeeper {
-            self.note_late_expansion(partition, &isr);
-        }
 
         let is_allowed = self.allows_unclean_election(&self.partition(partition).name);
         let observed = &mut self.partitions[partition.index()];
@@ -126,9 +123,7 @@ impl KafkaState {
                 self.partitions[partition.index()].blame_disks(lost);
             }
         }
-        if self.metadata_owner() == MetadataOwner::KRaft {
-            self.note_membership_of_dead_processes(partition);
-        }
+        self.note_membership_of_dead_processes(partition);
         if is_unclean && let Some(was) = was.clone() {
             self.changes.push(StateChange::LedFromOutsideIsr { partition, was, now: now.clone() });
         }
@@ -152,25 +147,6 @@ impl KafkaState {
 
         self.changes.push(StateChange::PartitionStateChanged { partition, was, now });
         self.update_confirmed_leader(partition);
-    }
-
-    /// A delayed ISR expansion may add a broker whose dead process is still registered. For any
-    /// data that its disk lost, this is equivalent to joining the ISR just before the loss.
-    fn note_late_expansion(&mut self, partition: PartitionKey, isr: &[BrokerKey]) {
-        for key in isr {
-            let broker = self.broker(*key);
-            let has_former_session =
-                broker.broker_epoch.is_none() && self.is_id_registered(broker.id);
-            let partition = &mut self.partitions[partition.index()];
-            if has_former_session
-                && !partition.isr.is_empty()
-                && !partition.isr.contains(key)
-                && let Some(replica) = partition.replicas.get_mut(key.index())
-                && let Some(lost) = &mut replica.lost_range
-            {
-                lost.still_in_isr = true;
-            }
-        }
     }
 
     pub(super) fn note_redundancy(&mut self, state: Redundancy, partition: Option<PartitionKey>) {

@@ -275,11 +275,14 @@ declare_invariant! {
     ///
     /// A recovery point that equals the replica's current or an earlier log start offset does not
     /// imply that anything was flushed, because deleting records advances the recovery point
-    /// without an fsync. Nor does one within the last truncation, which is checkpointed afterwards.
+    /// without an fsync. Nor does one within the last truncation or a deleted replica, because both
+    /// are checkpointed afterwards (`LogManager.truncateTo`, `asyncDelete`).
     LogRecovery {
         id: FlushedRecordLost,
         rule: "A recovered log contains every flushed record.",
-        subscription: Kafka(ReplicaOpened(..) | LogStartMoved { .. } | Truncated { .. }),
+        subscription: Kafka(
+            ReplicaOpened(..) | LogStartMoved { .. } | Truncated { .. } | ReplicaDeleted(_)
+        ),
     }
 }
 
@@ -308,6 +311,13 @@ impl Invariant for LogRecovery {
         }
         if let StateChange::Truncated { at, was, to, .. } = *change {
             self.truncations.insert((at.partition, at.broker), (to, was));
+        }
+        if let StateChange::ReplicaDeleted(at) = *change
+            && let Some(replica) =
+                cx.state.kafka.partition(at.partition).replicas.get(at.broker.index())
+            && let Some(was) = replica.end_of_deleted_log()
+        {
+            self.truncations.insert((at.partition, at.broker), (Offset::ZERO, was));
         }
 
         let StateChange::ReplicaOpened(at, opened) = change else { return };
