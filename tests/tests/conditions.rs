@@ -36,9 +36,9 @@ fn the_chains_of_the_library_are_true() {
 #[ignore = "full suite"]
 fn the_chains_of_random_runs_are_true() {
     let mut found = Checked::default();
-    // A failed start takes long, metadata is lost, a failed connection is out of date, and a
-    // session expires as a server starts.
-    let rare = [600_446, 700_746, 810_618, 30_000_516, AWAITS_PREDECESSOR];
+    // A failed start takes long, metadata is lost, a failed connection is out of date, a session
+    // expires as a server starts, and a follower resumes after its leader has died.
+    let rare = [600_446, 700_746, 810_618, 30_000_516, 33_000_019, AWAITS_PREDECESSOR];
     for seed in seeds_or(1..=8).into_iter().chain(rare) {
         for version in ["3.9-zookeeper", "4.4-kraft"] {
             let source = ChaosSource::KafkaVariant(version.parse().expect("it is a variant"));
@@ -294,7 +294,13 @@ impl State<'_> {
             Condition::MemberAbsent { member: node, .. }
             | Condition::OpenTransaction { producer: Some(node), .. } => self.is_absent(node),
             Condition::LeaderNotTimedOut { leader, .. } => {
-                self.is_absent(leader) && self.has_server_in(ServerState::Following, None)
+                // A server that resumes follows until its first input, which the recording omits.
+                let has_resumed = recording.servers.iter().any(|it| {
+                    it.state.at(at - 1) == Some(&ServerState::Paused)
+                        && it.state.at(at) == Some(&ServerState::Looking)
+                });
+                self.is_absent(leader)
+                    && (has_resumed || self.has_server_in(ServerState::Following, None))
             }
             Condition::Synchronizing { nodes, .. } => {
                 nodes.iter().all(|node| self.has_server_in(ServerState::Synchronizing, Some(node)))
