@@ -1035,11 +1035,6 @@ impl ObservedPartition {
 }
 
 impl ObservedReplica {
-    /// The log end offset of the replica that this broker deleted last.
-    pub fn end_of_deleted_log(&self) -> Option<Offset> {
-        self.deleted_logs.last().map(Batches::end)
-    }
-
     /// Whether the replica has all records that `other` has below `end`. Comparing the last batch
     /// is enough, because the `log-matching` invariant ensures that everything before it is equal
     /// as well.

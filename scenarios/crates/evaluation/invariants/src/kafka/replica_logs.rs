@@ -281,7 +281,11 @@ declare_invariant! {
         id: FlushedRecordLost,
         rule: "A recovered log contains every flushed record.",
         subscription: Kafka(
-            ReplicaOpened(..) | LogStartMoved { .. } | Truncated { .. } | ReplicaDeleted(_)
+            ReplicaOpened(..)
+                | LogStartMoved { .. }
+                | Truncated { .. }
+                | ReplicaDeleted(_)
+                | CheckpointWritten { .. }
         ),
     }
 }
@@ -290,6 +294,8 @@ declare_invariant! {
 pub struct LogRecovery {
     /// The offsets that each replica has removed in its last truncation since it was opened.
     truncations: SortedMap<(PartitionKey, BrokerKey), (Offset, Offset)>,
+    /// The deleted replicas that have had no successor in a checkpoint of recovery points.
+    deleted: Vec<ReplicaKey>,
     outdated: Vec<OutdatedRecoveryPoint>,
     /// All log start offsets so far. Each one also advanced the recovery point
     /// (`UnifiedLog.updateLogStartOffset`).
@@ -312,12 +318,19 @@ impl Invariant for LogRecovery {
         if let StateChange::Truncated { at, was, to, .. } = *change {
             self.truncations.insert((at.partition, at.broker), (to, was));
         }
-        if let StateChange::ReplicaDeleted(at) = *change
-            && let Some(replica) =
-                cx.state.kafka.partition(at.partition).replicas.get(at.broker.index())
-            && let Some(was) = replica.end_of_deleted_log()
+        if let StateChange::ReplicaDeleted(at) = *change {
+            self.deleted.push(at);
+        }
+        if let StateChange::CheckpointWritten { by, kind: CheckpointKind::RecoveryPoint, offsets } =
+            change
         {
-            self.truncations.insert((at.partition, at.broker), (Offset::ZERO, was));
+            // Until the next replica is checkpointed, a power loss can bring back the old point.
+            self.deleted.retain(|at| {
+                let partition = cx.state.kafka.partition(at.partition);
+                let end = partition.replica(at.broker).map_or(Offset::ZERO, |it| it.log.end());
+                at.broker != *by
+                    || !offsets.iter().any(|(name, point)| *name == partition.name && *point <= end)
+            });
         }
 
         let StateChange::ReplicaOpened(at, opened) = change else { return };
@@ -327,7 +340,7 @@ impl Invariant for LogRecovery {
         let is_log_start = self.log_starts.contains(&(at.partition, at.broker, point));
         let flushed = match outdated {
             Some(outdated) => outdated.log_end,
-            None if is_log_start => Offset::ZERO,
+            None if is_log_start || self.deleted.contains(at) => Offset::ZERO,
             None => point,
         };
         let flushed = match self.truncations.remove(&(at.partition, at.broker)) {
