@@ -296,8 +296,11 @@ impl State<'_> {
             Condition::LeaderNotTimedOut { leader, .. } => {
                 // A server that resumes follows until its first input, which the recording omits.
                 let has_resumed = recording.servers.iter().any(|it| {
-                    it.state.at(at - 1) == Some(&ServerState::Paused)
-                        && it.state.at(at) == Some(&ServerState::Looking)
+                    let is_paused = |at: &u64| it.state.at(*at) == Some(&ServerState::Paused);
+                    let before = (0..at).rev().step_by(100).find(|at| !is_paused(at));
+                    is_paused(&(at - 1))
+                        && !is_paused(&at)
+                        && before.and_then(|at| it.state.at(at)) == Some(&ServerState::Following)
                 });
                 self.is_absent(leader)
                     && (has_resumed || self.has_server_in(ServerState::Following, None))

@@ -134,8 +134,11 @@ impl Question<'_> {
     fn awaited_followers(&self, partition: &ObservedPartition) -> Vec<BrokerKey> {
         let kafka = self.kafka();
         let reported_by = |key: BrokerKey| {
-            let leader = self.kafka_process(kafka.broker(partition.confirmed_leader?).node)?;
-            leader.reported_offset(&partition.name, kafka.broker(key).id)
+            match self.kafka_process(kafka.broker(partition.confirmed_leader?).node) {
+                Some(leader) => leader.reported_offset(&partition.name, kafka.broker(key).id),
+                // On Apache's engine, only the logs can be observed.
+                None => Some(partition.replica(key)?.log.end()),
+            }
         };
         let Some(leader) = partition.leader_replica() else { return Vec::new() };
         let end = leader.log.end();
