@@ -294,8 +294,9 @@ declare_invariant! {
 pub struct LogRecovery {
     /// The offsets that each replica has removed in its last truncation since it was opened.
     truncations: SortedMap<(PartitionKey, BrokerKey), (Offset, Offset)>,
-    /// The deleted replicas that have had no successor in a checkpoint of recovery points.
-    deleted: Vec<ReplicaKey>,
+    /// For each replica that was deleted since its broker's last power loss, the recovery points
+    /// that its successor has checkpointed. Any other one on the disk is the deleted replica's.
+    successors: SortedMap<(PartitionKey, BrokerKey), SortedSet<Offset>>,
     outdated: Vec<OutdatedRecoveryPoint>,
     /// All log start offsets so far. Each one also advanced the recovery point
     /// (`UnifiedLog.updateLogStartOffset`).
@@ -319,18 +320,20 @@ impl Invariant for LogRecovery {
             self.truncations.insert((at.partition, at.broker), (to, was));
         }
         if let StateChange::ReplicaDeleted(at) = *change {
-            self.deleted.push(at);
+            self.successors.insert((at.partition, at.broker), SortedSet::new());
         }
         if let StateChange::CheckpointWritten { by, kind: CheckpointKind::RecoveryPoint, offsets } =
             change
         {
-            // Until the next replica is checkpointed, a power loss can bring back the old point.
-            self.deleted.retain(|at| {
-                let partition = cx.state.kafka.partition(at.partition);
-                let end = partition.replica(at.broker).map_or(Offset::ZERO, |it| it.log.end());
-                at.broker != *by
-                    || !offsets.iter().any(|(name, point)| *name == partition.name && *point <= end)
-            });
+            for ((partition, broker), points) in self.successors.iter_mut() {
+                let partition = cx.state.kafka.partition(*partition);
+                let Some(replica) = partition.replica(*by).filter(|_| broker == by) else {
+                    continue;
+                };
+                // A checkpoint that began before the deletion still has the old point.
+                let own = offsets.iter().find(|(name, _)| *name == partition.name);
+                points.extend(own.map(|(_, point)| *point).filter(|it| *it <= replica.max_log_end));
+            }
         }
 
         let StateChange::ReplicaOpened(at, opened) = change else { return };
@@ -338,9 +341,15 @@ impl Invariant for LogRecovery {
         let end = opened.recovered.end;
         let outdated = self.outdated.iter().rfind(|entry| entry.at == *at && entry.point == point);
         let is_log_start = self.log_starts.contains(&(at.partition, at.broker, point));
+        let own_points = self.successors.get(&(at.partition, at.broker));
+        let is_inherited = own_points.is_some_and(|points| !points.contains(&point));
+        if opened.disk_damage != DiskDamage::Undamaged {
+            // Whatever has survived is on the disk.
+            self.successors.remove(&(at.partition, at.broker));
+        }
         let flushed = match outdated {
             Some(outdated) => outdated.log_end,
-            None if is_log_start || self.deleted.contains(at) => Offset::ZERO,
+            None if is_log_start || is_inherited => Offset::ZERO,
             None => point,
         };
         let flushed = match self.truncations.remove(&(at.partition, at.broker)) {

@@ -73,6 +73,63 @@ fn recreating_a_replica_resets_its_checkpoint_bounds() {
     kafka.expect(&["checkpoint-ahead-of-log"]);
 }
 
+/// Broker 3 has deleted a replica with the recovery point 3, and has fetched its records again.
+fn with_recreated_replica() -> InvariantHarness {
+    let mut kafka = InvariantHarness::kafka_with_records(3);
+    checkpoint(&mut kafka, 3, CheckpointKind::RecoveryPoint, 3);
+    kafka.change_isr(1, 0, &[1, 2]);
+    kafka.broker_event(3, BrokerEvent::ReplicaStopped { partition: orders(), deleted: true });
+    kafka.expect(&["assigned-log-deleted"]);
+    kafka.become_follower(3, 1, 0);
+    (0..3).for_each(|crc| kafka.append(3, 0, crc, false));
+    kafka
+}
+
+fn lose_power(kafka: &mut InvariantHarness, end: i64, recovery_point: i64) {
+    kafka.state.disk_damaged(broker(3), DiskDamage::PowerLoss, "");
+    kafka.kill_broker(3);
+    kafka.recover_log(3, end, recovery_point);
+}
+
+#[test]
+fn the_recovery_point_of_a_deleted_replica_promises_nothing() {
+    let mut kafka = with_recreated_replica();
+    lose_power(&mut kafka, 0, 3);
+    kafka.expect(&[]);
+
+    // The power loss undoes this checkpoint.
+    let mut kafka = with_recreated_replica();
+    checkpoint(&mut kafka, 3, CheckpointKind::RecoveryPoint, 0);
+    lose_power(&mut kafka, 0, 3);
+    kafka.expect(&[]);
+}
+
+#[test]
+fn the_recovery_point_of_a_recreated_replica_is_binding() {
+    for point in [2, 3] {
+        let mut kafka = with_recreated_replica();
+        checkpoint(&mut kafka, 3, CheckpointKind::RecoveryPoint, point);
+        lose_power(&mut kafka, point - 1, point);
+        kafka.expect(&["flushed-record-lost"]);
+    }
+
+    // The checkpoint began before the truncation.
+    let mut kafka = with_recreated_replica();
+    kafka.truncate(3, 3, 2);
+    checkpoint(&mut kafka, 3, CheckpointKind::RecoveryPoint, 3);
+    lose_power(&mut kafka, 1, 3);
+    kafka.expect(&["flushed-record-lost"]);
+}
+
+#[test]
+fn an_inherited_recovery_point_is_binding_once_its_records_have_survived_a_power_loss() {
+    let mut kafka = with_recreated_replica();
+    lose_power(&mut kafka, 3, 3);
+    kafka.expect(&[]);
+    lose_power(&mut kafka, 2, 3);
+    kafka.expect(&["flushed-record-lost"]);
+}
+
 #[test]
 fn the_log_start_offset_may_decrease() {
     let mut kafka = InvariantHarness::kafka_with_records(2);

@@ -403,6 +403,11 @@ impl InvariantHarness {
 
     /// Restarts a broker, which recovers `orders-0` up to offset `end`.
     fn restart_broker(&mut self, id: i32, end: i64) {
+        self.recover_log(id, end, 0);
+    }
+
+    /// Like `restart_broker`, with the recovery point that the broker finds on its disk.
+    fn recover_log(&mut self, id: i32, end: i64, recovery_point: i64) {
         self.world.down.retain(|down| *down != broker(id));
         self.state.process_started(broker(id));
         let replica = self.state.kafka.replica_on(broker(id), "orders", 0);
@@ -414,7 +419,7 @@ impl InvariantHarness {
             start: Offset::ZERO,
             end: Offset(end),
             high_watermark: self.offsets(id).1.min(Offset(end)),
-            recovery_point: Offset::ZERO,
+            recovery_point: Offset(recovery_point),
             epochs: epochs.collect(),
         };
         let replicas = Arc::new([recovered]);
