@@ -2,6 +2,7 @@
 
 #![cfg(feature = "apache")]
 
+use rehearsal::results::Condition;
 use rehearsal::{ApacheOptions, Scenario, ScenarioError, Verdict};
 
 const DISK_FAILS: &str = r#"
@@ -86,5 +87,73 @@ produce = { topic = "orders", bytes = 1000, config = { "compression.type" = "gzi
     // Only compression makes the records fit.
     assert_eq!(real[0].verdict, Verdict::Pass);
     assert_eq!(real[0].not_simulated, []);
+    Ok(())
+}
+
+/// The conditions that explain the outages of a scenario.
+fn conditions_of(source: &str) -> Result<Vec<Condition>, ScenarioError> {
+    let runs = Scenario::parse(source)?.on_apache(ApacheOptions::default())?.run_unchecked()?;
+    let phases = runs[0].impact.phases.values().flatten();
+    Ok(phases.flat_map(|phase| phase.chain.clone()).collect())
+}
+
+#[test]
+fn an_absent_follower_that_has_every_record_is_not_blamed() -> Result<(), ScenarioError> {
+    let source = r#"
+name     = "slow-follower"
+duration = "24s"
+[cluster]
+controllers  = 1
+brokers      = 3
+kafka-config = { "broker.session.timeout.ms" = 30000 }
+topics       = [{ name = "orders", replicas = [[1, 2, 3]] }]
+[[clients]]
+id        = "p1"
+start     = "12s"
+bootstrap = ["kafka-1:9092"]
+produce   = { topic = "orders", batches = 1, idempotent = false }
+[timeline]
+steps = [
+  { at = "10s", do = "latency", from = "kafka-1", to = "kafka-3", latency = "20s" },
+  { at = "15s", do = "pause", nodes = "kafka-2" },
+]
+"#;
+    for fault in ["kill", "pause"] {
+        let conditions = conditions_of(&source.replace("pause", fault))?;
+        let (partition, follower) = ("orders-0".to_owned(), "kafka-3".to_owned());
+        assert_eq!(conditions, [Condition::FollowerLags { partition, follower }], "{fault}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_former_leader_with_a_longer_log_is_awaited() -> Result<(), ScenarioError> {
+    let source = r#"
+name     = "missed-election"
+duration = "36s"
+[cluster]
+zookeeper     = 1
+brokers       = 4
+kafka-version = "3.9"
+kafka-config  = { "auto.leader.rebalance.enable" = false }
+topics        = [{ name = "orders", replicas = [[1, 2, 4]] }]
+[[clients]]
+id      = "early"
+produce = { topic = "orders", acks = 1, rate = "10/s", batches = 220 }
+[[clients]]
+id        = "late"
+start     = "25s"
+bootstrap = ["kafka-2:9092"]
+produce   = { topic = "orders", batches = 1, idempotent = false }
+[timeline]
+steps = [
+  { at = "18s", do = "reassign-partitions", topic = "orders", replicas = [[2, 1, 4]] },
+  { at = "20s", do = "partition", from = "kafka-1", to = "controller" },
+  { at = "21s", do = "elect-leaders", topic = "orders", bootstrap = ["kafka-3:9092"] },
+]
+"#;
+    let conditions = conditions_of(source)?;
+    let unaware = Condition::UnawareOfSuccessor { node: "kafka-1".to_owned() };
+    assert!(conditions.contains(&unaware), "{conditions:?}");
     Ok(())
 }

@@ -134,11 +134,14 @@ impl Question<'_> {
     fn awaited_followers(&self, partition: &ObservedPartition) -> Vec<BrokerKey> {
         let kafka = self.kafka();
         let reported_by = |key: BrokerKey| {
-            match self.kafka_process(kafka.broker(partition.confirmed_leader?).node) {
-                Some(leader) => leader.reported_offset(&partition.name, kafka.broker(key).id),
-                // On Apache's engine, only the logs can be observed.
-                None => Some(partition.replica(key)?.log.end()),
+            let leader = kafka.broker(partition.confirmed_leader?);
+            if let Some(process) = self.kafka_process(leader.node) {
+                return process.reported_offset(&partition.name, kafka.broker(key).id);
             }
+            // On Apache's engine, the log is the best guide, unless it is from another leader.
+            let replica = partition.replica(key)?;
+            let roles = [ReplicaRole::Following(leader.id), ReplicaRole::None];
+            roles.contains(&replica.role).then(|| replica.log.end())
         };
         let Some(leader) = partition.leader_replica() else { return Vec::new() };
         let end = leader.log.end();
