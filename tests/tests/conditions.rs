@@ -296,11 +296,12 @@ impl State<'_> {
             Condition::LeaderNotTimedOut { leader, .. } => {
                 // A server that resumes follows until its first input, which the recording omits.
                 let has_resumed = recording.servers.iter().any(|it| {
-                    let is_paused = |at: &u64| it.state.at(*at) == Some(&ServerState::Paused);
-                    let before = (0..at).rev().step_by(100).find(|at| !is_paused(at));
-                    is_paused(&(at - 1))
-                        && !is_paused(&at)
-                        && before.and_then(|at| it.state.at(at)) == Some(&ServerState::Following)
+                    use ServerState::{Following, Looking, Paused};
+                    let states = Vec::from_iter(it.state.intervals(u64::MAX));
+                    states.array_windows().any(|[before, during, after]| {
+                        after.0 == at
+                            && [before.2, during.2, after.2] == [&Following, &Paused, &Looking]
+                    })
                 });
                 self.is_absent(leader)
                     && (has_resumed || self.has_server_in(ServerState::Following, None))
