@@ -5,6 +5,7 @@ use explore::diagnosis;
 use report::style::Style;
 use runner::Case;
 use runner::RunObserver;
+use scenario::TargetCluster;
 
 /// Runs a scenario and returns its short report. `clients` holds pairs of client id and workload.
 pub fn report(seconds: u32, cluster: &str, clients: &[(&str, &str)], steps: &str) -> String {
@@ -16,7 +17,7 @@ pub fn report(seconds: u32, cluster: &str, clients: &[(&str, &str)], steps: &str
     );
     let scenario = scenario::parse(&source, "x")
         .unwrap_or_else(|problems| panic!("{}", scenario::render(&problems, false)));
-    let cluster = scenario.build_cluster(None).expect("the scenario defines its own cluster");
+    let cluster = TargetCluster::FromScenario.resolve(&scenario).expect("the cluster is valid");
     let run = diagnosis::run(&Case::new(&scenario, &cluster, 1), &mut RunObserver::default());
     render::text::short(&run, &Style { colour: false, width: 400 })
 }
@@ -654,4 +655,45 @@ fn a_follower_that_still_fetches_from_a_dead_leader_is_not_explained_by_its_back
                     produce = { topic = 't', idempotent = false }";
     let report = report(55, cluster, &[("late", producer)], steps);
     assert_mentions(&report, &["because kafka-4 was cut off from kafka-3"], &["backed off"]);
+}
+
+#[test]
+fn a_former_leader_is_not_said_to_be_catching_up() {
+    let cluster = "zookeeper = 1\nbrokers = 4\ncatch-up-time = '40s'\n\
+                   kafka-config = { 'auto.leader.rebalance.enable' = false }\n\
+                   topics = [{ name = 't', replicas = [[1]] }]";
+    let producer = "start = '25s'\nbootstrap = ['kafka-2:9092']\n\
+                    produce = { topic = 't', idempotent = false }";
+    let steps = "{ at = '5s', do = 'stop', nodes = 'kafka-1', for = '1s' }, \
+                 { at = '18s', do = 'reassign-partitions', topic = 't', replicas = [[2, 1, 4]] }, \
+                 { at = '20s', do = 'partition', from = 'kafka-1', to = 'kafka-3' }, \
+                 { at = '22s', do = 'elect-leaders', topic = 't', bootstrap = ['kafka-3:9092'] }";
+    let report = report(45, cluster, &[("late", producer)], steps);
+    assert_mentions(&report, &["because kafka-1 had been replaced"], &["catching up"]);
+}
+
+#[test]
+fn a_follower_that_has_no_replica_yet_is_awaited() {
+    let producer = "start = '25s'\nbootstrap = ['kafka-2:9092']\n\
+                    produce = { topic = 't', idempotent = false }";
+    let steps = "{ at = '20s', do = 'partition', from = 'kafka-4', to = 'kafka-3' }, \
+                 { at = '22s', do = 'create-topic', topic = 't', replicas = [[2, 4]], \
+                   bootstrap = ['kafka-3:9092'] }";
+    let report = report(45, "zookeeper = 1\nbrokers = 4", &[("late", producer)], steps);
+    assert_mentions(&report, &["waited for kafka-4", "because kafka-4 was cut off"], &[]);
+}
+
+/// The paused controller cannot remove the old id from the ISR.
+#[test]
+fn a_follower_that_returned_with_another_id_is_awaited() {
+    let cluster = "from = ['corpus/generated-broker-ids.yml']\n\
+                   topics = [{ name = 't', replicas = [[1001, 1002]] }]";
+    let producer = "start = '19s'\nbootstrap = ['a:9092']\n\
+                    produce = { topic = 't', idempotent = false, batches = 1 }";
+    let steps = "{ at = '10s', do = 'pause', nodes = 'controller' }, \
+                 { at = '10s', do = 'stop', nodes = 'b' }, \
+                 { at = '11s', do = 'wipe', nodes = 'b' }, \
+                 { at = '11s', do = 'start', nodes = 'b' }";
+    let report = report(50, cluster, &[("p", producer)], steps);
+    assert_mentions(&report, &["the leader of t-0 waited for b"], &[]);
 }
