@@ -25,9 +25,9 @@ fn assert_fails(scenario: Scenario, reason: &str) {
     }
 
     let failure = scenario.holds().expect_err("some seeds fail");
-    println!("{failure}");
+    println!("{failure:#}");
     assert!(failure.shrunk_steps().is_some());
-    assert!(failure.to_string().contains("\nReport: "));
+    assert!(format!("{failure:#}").contains("\nReport: "));
 }
 
 #[test]

@@ -5,16 +5,15 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::marker::PhantomData;
-use std::task::{Poll, Waker};
+use std::task::Poll;
 
 use machine::{Conn, Context, Input, Instant, SocketCall};
-use world::guests::{GuestEvent, GuestNode};
+use world::guests::GuestEvent;
 
-use crate::journal::{self, Payload};
-use crate::process::{GuestContext, ProcessId};
+use crate::process::{GuestContext, ProcessId, Waiters};
 
 /// A state machine inside a guest's process.
-pub trait Client: Any {
+pub trait Client: Any + Send {
     /// Handles [`Input::Booted`], [`Input::Woke`], or an input of one of the client's connections.
     fn handle(&mut self, input: Input, cx: &mut Context<'_, GuestEvent>);
 
@@ -39,8 +38,11 @@ impl<C: Client> ClientHandle<C> {
         let id = process.with(|process| {
             let clients = &mut process.clients;
             clients.last_id += 1;
-            let entry =
-                ClientEntry { client: Box::new(client), wake_at: None, waiters: Vec::new() };
+            let entry = ClientEntry {
+                client: Box::new(client),
+                wake_at: None,
+                waiters: Waiters::default(),
+            };
             clients.by_id.insert(clients.last_id, entry);
             clients.last_id
         });
@@ -55,13 +57,18 @@ impl<C: Client> ClientHandle<C> {
         self.with(|client, _| change(client))
     }
 
+    /// Reads the client's state. Unlike [`Self::update`], this does not change the run.
+    pub fn read<R>(&self, read: impl FnOnce(&C) -> R) -> R {
+        self.with(|client, _| read(client))
+    }
+
     /// Calls `take` now, and after each input of the client, until it returns a value.
     pub async fn wait<R>(&self, mut take: impl FnMut(&mut C) -> Option<R>) -> R {
         poll_fn(|cx| {
             self.with(|client, waiters| match take(client) {
                 Some(result) => Poll::Ready(result),
                 None => {
-                    waiters.push(cx.waker().clone());
+                    waiters.add(cx);
                     Poll::Pending
                 }
             })
@@ -69,7 +76,7 @@ impl<C: Client> ClientHandle<C> {
         .await
     }
 
-    fn with<R>(&self, access: impl FnOnce(&mut C, &mut Vec<Waker>) -> R) -> R {
+    fn with<R>(&self, access: impl FnOnce(&mut C, &mut Waiters) -> R) -> R {
         self.process.with(|process| {
             let entry = process.clients.by_id.get_mut(&self.id).expect("the handle still exists");
             let client: &mut dyn Any = &mut *entry.client;
@@ -79,8 +86,7 @@ impl<C: Client> ClientHandle<C> {
 
     fn deliver(&self, input: Input) {
         let id = self.id;
-        self.process
-            .request(move |process, cx| process.clients.handle(id, input, &process.guest, cx));
+        self.process.request(move |process, cx| process.clients.handle(id, input, cx));
     }
 }
 
@@ -108,7 +114,7 @@ struct ClientEntry {
     client: Box<dyn Client>,
     /// The client's deadline after its last input.
     wake_at: Option<Instant>,
-    waiters: Vec<Waker>,
+    waiters: Waiters,
 }
 
 impl Clients {
@@ -120,21 +126,15 @@ impl Clients {
         self.by_id.values().filter_map(|entry| entry.wake_at).min()
     }
 
-    pub fn wake_due(&mut self, guest: &GuestNode, cx: &mut GuestContext<'_>) {
+    pub fn wake_due(&mut self, cx: &mut GuestContext<'_>) {
         for id in Vec::from_iter(self.by_id.keys().copied()) {
             if self.by_id[&id].wake_at.is_some_and(|at| at <= cx.now()) {
-                self.handle(id, Input::Woke, guest, cx);
+                self.handle(id, Input::Woke, cx);
             }
         }
     }
 
-    pub fn handle(
-        &mut self,
-        id: usize,
-        input: Input,
-        guest: &GuestNode,
-        cx: &mut GuestContext<'_>,
-    ) {
+    pub fn handle(&mut self, id: usize, input: Input, cx: &mut GuestContext<'_>) {
         if let Input::Closed { conn, .. } = input {
             self.owners.remove(&conn);
         }
@@ -143,10 +143,7 @@ impl Clients {
         for call in cx.capture_socket_calls(|cx| entry.client.handle(input, cx)) {
             match call {
                 SocketCall::Connect(conn, _) => drop(self.owners.insert(conn, id)),
-                SocketCall::Send(conn, bytes) => {
-                    journal::add(guest, format_args!("sends a request of {}", Payload(&bytes)));
-                    cx.send(conn, bytes);
-                }
+                SocketCall::Send(conn, bytes) => cx.send(conn, bytes),
                 SocketCall::Close(conn) => {
                     self.owners.remove(&conn);
                     cx.close(conn);
@@ -158,6 +155,6 @@ impl Clients {
             }
         }
         entry.wake_at = entry.client.wake_at();
-        entry.waiters.drain(..).for_each(Waker::wake);
+        entry.waiters.wake();
     }
 }

@@ -1,84 +1,64 @@
-//! Captures the panics and `tracing` events of guests, and detects calls that would bypass the
-//! simulation.
+//! Captures the panics and `tracing` events of guests.
 
 use std::fmt::{self, Write};
 use std::panic;
 use std::sync::Once;
 
 use machine::{Level, panic_message};
-use tokio::runtime::{Builder, RngSeed, Runtime};
 use tracing::field::Field;
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Metadata, Subscriber};
 use world::Panic;
 use world::guests::GuestEvent;
 
+use crate::guards;
 use crate::process::ProcessId;
 use crate::state::{RunState, emit, fail};
 
-const USE_MADSIM_TOKIO: &str = "The real tokio does not run in the simulation. For tasks and \
-    timers, put `tokio = { package = \"madsim-tokio\", version = \"0.2\" }` in Cargo.toml; for \
-    sockets and files, use `rehearsal::guest::{net, fs}`";
+pub(crate) const USES_MADSIM: &str = "used a task, a timer, a socket or a file of `madsim-tokio` or \
+    `madsim`, which the simulation does not run. Depend on the real tokio";
 
-/// Keeps a guest's panic for the report instead of printing it.
+/// Words in tokio's panics, and what the guest has then done.
+const TOKIO_MISUSES: [(&str, &str); 3] = [
+    (
+        "IO is disabled",
+        "used tokio's real sockets or signals, which no fault reaches. Use `rehearsal::guest::net` \
+         or `rehearsal::guest::signal`",
+    ),
+    (
+        "Cannot start a runtime",
+        "started a second runtime. Pass the async function itself, without `#[tokio::main]`",
+    ),
+    ("cannot call `block_in_place`", "used `block_in_place`. Use `spawn_blocking`"),
+];
+
+/// Makes a guest's panic fail the run instead of being printed. That includes a panic that is
+/// caught, because a `LocalSet` catches those of its tasks.
 pub(crate) fn install_panic_hook() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {
         let previous = panic::take_hook();
         panic::set_hook(Box::new(move |panic| {
-            let Some(process) = ProcessId::try_current() else { return previous(panic) };
+            // If the processes are borrowed, this crate itself has panicked.
+            let is_free = RunState::try_with(|run| run.processes.try_borrow_mut().is_ok());
+            let Some(process) = ProcessId::try_current().filter(|_| is_free == Some(true)) else {
+                return previous(panic);
+            };
             let place = panic.location().map(ToString::to_string);
             let panic = Panic::new(panic_message(panic.payload()), place);
-            // This is how madsim's task library reacts to a panic while it drops a task.
-            if panic.message == "aborting the process" {
-                explain_abort(process);
+            let place = panic.place.as_deref().unwrap_or("an unknown place");
+            let misuse = TOKIO_MISUSES.iter().find(|(words, _)| panic.message.contains(words));
+            let what = match misuse {
+                Some((_, what)) => format!("{what} ({place})"),
+                None => format!("panicked: {panic}"),
+            };
+            // A server may also give up on a disk error by unwrapping it.
+            let is_disk_error = panic.message.contains(machine::DiskError::Io.text());
+            if !(is_disk_error && process.with(|it| it.exit_after_disk_error(&panic.message))) {
+                fail(Some(process), place, &what);
             }
-            process.with(|process| process.last_panic = Some(panic));
         }));
     });
-}
-
-fn explain_abort(process: ProcessId) {
-    let Some(panic) = process.with(|process| process.last_panic.clone()) else { return };
-    let seed = RunState::with(|run| run.setup.seed);
-    let text = format!(
-        "\nWith seed {seed}, a destructor in guest {} panicked: {panic}\n\
-         Tasks are dropped when they are cancelled, and at the end of each run.\n",
-        process.name()
-    );
-    // The test harness would capture `eprint!`, and the abort would then lose the text.
-    let _ = std::io::Write::write_all(&mut std::io::stderr(), text.as_bytes());
-}
-
-/// The failure of a process in which a task has died of a panic.
-pub(crate) fn panic_failure(process: ProcessId) -> GuestEvent {
-    let panic = process.with(|process| process.last_panic.clone());
-    let panic = panic.unwrap_or_else(|| Panic::new("see the output of your panic hook", None));
-    let mut message = format!("{} panicked: {panic}", process.name());
-    // These are tokio's words for a missing timer or I/O driver, and for a nested runtime.
-    if panic.message.contains("Tokio 1.x") || panic.message.contains("from within a runtime") {
-        let place = panic.place.as_deref().unwrap_or("an unknown place");
-        message = format!("{} called tokio at {place}. {USE_MADSIM_TOKIO}", process.name());
-    }
-    GuestEvent::Failed { reason: panic.place.unwrap_or_else(|| "panic".to_owned()), message }
-}
-
-/// A real tokio runtime that never runs a task. `select!` and `watch` take their random numbers
-/// from the runtime that the thread has entered, and otherwise from a counter that all runs share.
-pub(crate) fn seeded_tokio_runtime(seed: u64) -> Runtime {
-    let mut builder = Builder::new_current_thread();
-    builder.rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()));
-    builder.on_task_spawn(|task| {
-        let what = format!("called `tokio::spawn` at {}. {USE_MADSIM_TOKIO}", task.spawned_at());
-        fail(ProcessId::try_current(), "real-tokio", &what);
-    });
-    // tokio asks for a name whenever it starts a thread for blocking work.
-    builder.thread_name_fn(|| {
-        let what = format!("started a blocking task, as `tokio::fs` does. {USE_MADSIM_TOKIO}");
-        fail(ProcessId::try_current(), "real-tokio", &what);
-        String::new()
-    });
-    builder.build().expect("a runtime without drivers needs no resources")
 }
 
 /// Turns the events of guests into log lines of their nodes.
@@ -90,8 +70,8 @@ impl Subscriber for GuestSubscriber {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         let target = metadata.target();
         if metadata.is_span() {
-            // madsim's own sockets and files open a span for each call.
-            target.starts_with("madsim::sim::net") || target.starts_with("madsim::sim::fs")
+            // madsim opens a span for each task, and for each call of its sockets and files.
+            target.starts_with("madsim::")
         } else {
             !target.starts_with("madsim::")
         }
@@ -99,13 +79,8 @@ impl Subscriber for GuestSubscriber {
 
     fn new_span(&self, span: &Attributes<'_>) -> Id {
         // `tracing` skips `enabled` if it has cached another thread's interest in the span.
-        if self.enabled(span.metadata()) {
-            let what = format!(
-                "called `{}` of `tokio::net`, `madsim::net` or `madsim::fs`, which no fault \
-                 reaches. Use `rehearsal::guest::{{net, fs}}` instead",
-                span.metadata().name()
-            );
-            fail(ProcessId::try_current(), "madsim-io", &what);
+        if self.enabled(span.metadata()) && guards::is_in_guest() {
+            fail(ProcessId::try_current(), "madsim", USES_MADSIM);
         }
         Id::from_u64(1)
     }

@@ -1,25 +1,26 @@
-//! Runs guests and the simulation on one clock.
-//!
-//! The simulation runs inside one madsim task, which sleeps until the next simulation event or the
-//! next request of a guest. madsim advances its clock when all tasks are blocked.
+//! Runs guests and the simulation on one clock, which moves to the earliest event or timer when
+//! nothing is ready.
 
-use std::future::{pending, poll_fn};
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::pin::pin;
-use std::task::{self, Poll};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
 use machine::Instant;
-use madsim::runtime::{Handle, Runtime};
+use madsim::runtime::Runtime;
 use madsim::time::TimeHandle;
 use tracing::Dispatch;
-use world::guests::{GuestEvent, GuestExecutor, GuestProcess, GuestPrograms, GuestRun, GuestSetup};
+use world::guests::{
+    GuestExecutor, GuestProcess, GuestPrograms, GuestRun, GuestSetup, Subscription,
+};
 use world::{CALENDAR_START, NodeId};
 
 use crate::diagnostics::{self, GuestSubscriber};
-use crate::process::{Phase, Process, ProcessId, ProcessMachine};
-use crate::programs::{FinalCheck, Program, Programs, Role};
-use crate::state::{RunState, emit, fail, finished_at, now};
+use crate::journal;
+use crate::process::{Phase, ProcessId, ProcessMachine};
+use crate::programs::{FinalCheck, Programs, Role};
+use crate::runtime::Tasks;
+use crate::state::{RunState, fail, finished_at};
+use crate::watchdog::Watchdog;
 
 impl GuestPrograms for Programs {
     fn contains(&self, name: &str) -> bool {
@@ -36,73 +37,210 @@ impl GuestPrograms for Programs {
 }
 
 struct Executor {
-    runtimes: Runtimes,
-    supervisor: Supervisor,
-}
-
-struct Runtimes {
-    madsim: Runtime,
-    tokio: tokio::runtime::Runtime,
+    programs: Programs,
+    madsim: Arc<Runtime>,
+    clock: TimeHandle,
+    /// The reading of `clock` at the start of the run.
+    started_at: Duration,
     subscriber: Dispatch,
+    _watchdog: Watchdog,
+    /// The world is never ahead of this time.
+    now: Instant,
+    /// The processes that had not ended when they were last examined.
+    live: Vec<LiveProcess>,
+    /// The number of processes that have been added to `live`.
+    known: usize,
+    /// A signal ends a process without running its destructors, so these wait for the end.
+    ended: Vec<(ProcessId, Tasks)>,
 }
 
-impl Runtimes {
-    fn block_on(&self, future: impl Future<Output = ()>) {
-        let _subscriber = tracing::dispatcher::set_default(&self.subscriber);
-        // To tokio, the whole simulation is a single poll, which must not run out of budget.
-        let simulation = tokio::task::unconstrained(async { self.madsim.block_on(future) });
-        self.tokio.handle().block_on(simulation);
-    }
+struct LiveProcess {
+    id: ProcessId,
+    node: NodeId,
+    /// See [`crate::process::Process::is_due`].
+    is_due: Arc<AtomicBool>,
+    timer_at: Instant,
+    /// `None` until the process has started.
+    tasks: Option<Tasks>,
 }
 
 impl Executor {
     fn new(programs: Programs, setup: GuestSetup) -> Self {
         // This comes first, because it seeds the thread's hash maps only if none exists yet.
-        let madsim = Runtime::with_seed_and_config(setup.seed, madsim::Config::default());
-        let tokio = diagnostics::seeded_tokio_runtime(setup.seed);
+        let mut madsim = Runtime::with_seed_and_config(setup.seed, madsim::Config::default());
+        // `guards` rejects the threads of guests.
+        madsim.set_allow_system_thread(true);
         let subscriber = Dispatch::new(GuestSubscriber { keeps_debug_lines: setup.has_log });
         diagnostics::install_panic_hook();
 
         let clock = madsim.block_on(async { TimeHandle::current() });
         let start = SystemTime::UNIX_EPOCH + Duration::from_micros(CALENDAR_START);
         clock.advance(start.duration_since(clock.now_time()).expect("madsim starts in 2022"));
-        RunState::install(setup, clock);
+        let watchdog = Watchdog::start(&setup);
+        RunState::install(setup, watchdog.progress.clone());
+        Self {
+            programs,
+            madsim: Arc::new(madsim),
+            started_at: clock.elapsed(),
+            clock,
+            subscriber,
+            _watchdog: watchdog,
+            now: Instant::ZERO,
+            live: Vec::new(),
+            known: 0,
+            ended: Vec::new(),
+        }
+    }
 
-        let handle = madsim.handle().clone();
-        let supervisor = Supervisor { programs, handle, live: Vec::new(), known: 0 };
-        Self { runtimes: Runtimes { madsim, tokio, subscriber }, supervisor }
+    /// Calls `work` with the simulated clock and random numbers.
+    fn simulate(&mut self, work: impl FnOnce(&mut Self)) {
+        let _subscriber = tracing::dispatcher::set_default(&self.subscriber);
+        self.madsim.clone().block_on(async { work(self) });
+    }
+
+    fn alternate(&mut self, run: &mut dyn GuestRun) {
+        while run.run_until(self.now) {
+            self.add_new_processes();
+            let Some(index) = self.find_due(run) else {
+                let timers = self.live.iter().map(|process| process.timer_at);
+                // A timer that is overdue belongs to a paused process.
+                let now = timers.filter(|at| *at > self.now).fold(run.next_at(), Instant::min);
+                self.now = now;
+                RunState::with(|state| state.now.set(now));
+                continue;
+            };
+
+            // The requests come first, because an event may trigger a fault.
+            let has_requests = self.give_turn(index, run);
+            let continues = !has_requests || run.run_until(self.now);
+            pass_on_events(run);
+            if !continues || run.is_satisfied() {
+                return;
+            }
+        }
+    }
+
+    fn add_new_processes(&mut self) {
+        RunState::with(|state| {
+            for process in &state.processes.borrow()[self.known..] {
+                self.live.push(LiveProcess {
+                    id: ProcessId(self.known),
+                    node: process.guest.node,
+                    is_due: process.is_due.clone(),
+                    timer_at: Instant::NEVER,
+                    tasks: None,
+                });
+                self.known += 1;
+            }
+        });
+    }
+
+    /// The index of a live process that has work to do, or that has ended.
+    fn find_due(&self, run: &dyn GuestRun) -> Option<usize> {
+        self.live.iter().position(|process| {
+            (process.is_due.load(Ordering::Relaxed) || process.timer_at <= self.now)
+                && (run.is_up(process.node) || process.id.with(|process| process.has_ended()))
+        })
+    }
+
+    /// Runs the ready tasks of a live process. Returns whether its node was woken for a request.
+    fn give_turn(&mut self, index: usize, run: &mut dyn GuestRun) -> bool {
+        let LiveProcess { id, node, .. } = self.live[index];
+        self.live[index].is_due.store(false, Ordering::Relaxed);
+        let phase = id.with(|process| process.begin_turn(self.now));
+        if let Phase::Running | Phase::Stopping = phase {
+            self.tick(index);
+        }
+
+        let (has_returned, has_ended) =
+            id.with(|process| (process.finished_at.is_some(), process.has_ended()));
+        if has_ended {
+            id.with(|process| process.note_end());
+            self.ended.extend(self.live.remove(index).tasks.map(|tasks| (id, tasks)));
+        } else if phase == Phase::Stopping && has_returned {
+            let tasks = self.live.remove(index).tasks.expect("the program has run");
+            // tokio drops tasks in an order that depends on other runs, so the exit comes first and
+            // closes their sockets.
+            id.with(|process| process.exit());
+            RunState::as_process(id, || tasks.end());
+        }
+
+        let has_requests = id.with(|process| std::mem::take(&mut process.needs_wake));
+        if has_requests {
+            run.wake(node);
+        }
+        has_requests
+    }
+
+    fn tick(&mut self, index: usize) {
+        let now = self.started_at + Duration::from_micros(self.now.as_micros());
+        // madsim adds some nanoseconds whenever a `block_on` returns.
+        self.clock.advance(now.saturating_sub(self.clock.elapsed()));
+
+        let id = self.live[index].id;
+        if self.live[index].tasks.is_none() {
+            let (name, is_restarted) =
+                id.with(|process| (process.guest.name.clone(), process.is_restarted));
+            let program = self.programs.by_name[&name].clone();
+            self.live[index].tasks = Some(if is_restarted {
+                Tasks::remote(id, program, self.madsim.clone(), self.subscriber.clone())
+            } else {
+                Tasks::local(id, program)
+            });
+        }
+
+        let process = &mut self.live[index];
+        let tasks = process.tasks.as_mut().expect("the tasks have just been started");
+        process.timer_at =
+            RunState::as_process(id, || tasks.tick()).map_or(Instant::NEVER, |wait| {
+                let micros = u64::try_from(wait.as_nanos().div_ceil(1_000)).unwrap_or(u64::MAX);
+                Instant::from_micros(self.now.as_micros().saturating_add(micros))
+                    .min(Instant::NEVER)
+            });
+    }
+
+    /// Nothing waits for madsim's timers, so a task that does would never have been tested.
+    fn reject_timers_of_madsim(&mut self) {
+        const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+        self.live.iter().for_each(|process| process.is_due.store(false, Ordering::Relaxed));
+        self.clock.advance(YEAR);
+        for process in self.live.iter().filter(|process| process.is_due.load(Ordering::Relaxed)) {
+            fail(Some(process.id), "madsim", diagnostics::USES_MADSIM);
+        }
+    }
+
+    /// Drops the tasks of all processes, and then the shared values. Those that were still running
+    /// get this phase.
+    fn end_processes(&mut self, phase: Phase) {
+        self.simulate(|executor| {
+            let live = executor.live.drain(..).filter_map(|it| Some((it.id, it.tasks?)));
+            for (id, tasks) in executor.ended.drain(..).chain(live) {
+                id.with(|process| {
+                    process.end(phase);
+                    process.has_noted_end = true;
+                });
+                RunState::as_process(id, || tasks.end());
+            }
+            drop(RunState::with(|state| state.shared.take()));
+        });
     }
 }
 
 impl GuestExecutor for Executor {
     fn run(&mut self, run: &mut dyn GuestRun) {
-        let supervisor = &mut self.supervisor;
-        let mut alarms = Alarms::default();
-        self.runtimes.block_on(poll_fn(|cx| {
-            RunState::with(|state| {
-                state.executor.take();
-                let now = state.now();
-                if !supervisor.catch_up(now, state, run) {
-                    // `block_on` only returns when no task is ready.
-                    supervisor.follow_nodes(state, false, run);
-                    return Poll::Ready(());
-                }
-                alarms.set(run.next_at(), now, state, cx);
-                state.executor.replace(Some(cx.waker().clone()));
-                Poll::Pending
-            })
-        }));
+        self.simulate(|executor| executor.alternate(run));
+        journal::note_reverted_files(run);
         pass_on_events(run);
     }
 
     fn finish(&mut self, run: &mut dyn GuestRun) {
-        let programs = &self.supervisor.programs;
-        for name in programs.names(Role::Client) {
+        self.reject_timers_of_madsim();
+        for name in self.programs.names(Role::Client) {
             if finished_at(name).is_none() {
                 fail(None, "unfinished", &format!("{name} did not finish within the `duration`"));
             }
         }
-        for FinalCheck { place, check } in &programs.final_checks {
+        for FinalCheck { place, check } in &self.programs.final_checks {
             let (place, error) = match world::catch_panic(&**check) {
                 Ok(None) => continue,
                 Ok(Some(error)) => (place.to_string(), error),
@@ -110,6 +248,7 @@ impl GuestExecutor for Executor {
             };
             fail(None, &place, &format!("a final check failed: {error} ({place})"));
         }
+        self.end_processes(Phase::Exited);
         pass_on_events(run);
     }
 
@@ -125,173 +264,31 @@ impl GuestExecutor for Executor {
                 .any(|process| process.guest.node == node && process.has_read_wall_clock)
         })
     }
+
+    fn subscriptions(&self) -> Vec<Subscription> {
+        RunState::with(|state| state.subscriptions.borrow().iter().cloned().collect())
+    }
 }
 
 impl Drop for Executor {
-    /// Drops the tasks and the shared values while their destructors can still use the runtime.
     fn drop(&mut self) {
-        // After a panic in the simulation itself, madsim's state cannot be trusted.
         if std::thread::panicking() {
-            return;
-        }
-        self.runtimes.block_on(async {
-            for index in 0..self.supervisor.known {
-                let tasks = ProcessId(index).with(|process| {
-                    process.phase = Phase::Ended;
-                    process.tasks
-                });
-                if let Some(tasks) = tasks {
-                    // madsim would drop paused tasks right here, as if they belonged to this task.
-                    self.supervisor.handle.resume(tasks);
-                    self.supervisor.handle.kill(tasks);
+            // The state of the run cannot be trusted, and a second panic would abort.
+            let live = self.live.drain(..).filter_map(|process| process.tasks);
+            for tasks in live.chain(self.ended.drain(..).map(|(_, tasks)| tasks)) {
+                // A process on another thread is abandoned there.
+                if let Tasks::Local(runtime) = tasks {
+                    std::mem::forget(runtime);
                 }
             }
-        });
-        self.runtimes.block_on(async { drop(RunState::with(|state| state.shared.take())) });
+        } else {
+            self.end_processes(Phase::Killed);
+        }
     }
 }
 
 fn pass_on_events(run: &mut dyn GuestRun) {
-    for (_, node, event) in RunState::with(|state| state.events.take()) {
+    for (node, event) in RunState::with(|state| state.events.take()) {
         run.on_event(node, event);
-    }
-}
-
-/// The times at which madsim will wake the simulation, latest first. Its timers cannot be
-/// cancelled, so setting one for each poll would pile them up.
-#[derive(Default)]
-struct Alarms(Vec<Instant>);
-
-impl Alarms {
-    fn set(&mut self, at: Instant, now: Instant, state: &RunState, cx: &mut task::Context<'_>) {
-        while self.0.pop_if(|alarm| *alarm <= now).is_some() {}
-        if self.0.last().is_some_and(|earliest| *earliest <= at) {
-            return;
-        }
-        self.0.push(at);
-        // A new sleep takes at least 1 ms, whereas a reset sleep is exact.
-        let mut sleep = pin!(state.clock.sleep_until(state.started_at));
-        sleep.as_mut().reset(state.started_at + Duration::from_micros(at.as_micros()));
-        if sleep.poll(cx).is_ready() {
-            cx.waker().wake_by_ref();
-        }
-    }
-}
-
-/// Starts, pauses and ends the tasks of each process together with its node.
-struct Supervisor {
-    programs: Programs,
-    handle: Handle,
-    /// The processes that had not ended when they were last examined.
-    live: Vec<ProcessId>,
-    /// The number of processes that have been added to `live`.
-    known: usize,
-}
-
-impl Supervisor {
-    /// Advances the simulation to the guests' time, and executes their requests. Returns whether
-    /// the run continues.
-    fn catch_up(&mut self, now: Instant, state: &RunState, run: &mut dyn GuestRun) -> bool {
-        let mut continues = true;
-        for (at, node, event) in state.events.take() {
-            continues = continues && run.run_until(at);
-            run.on_event(node, event);
-        }
-        while continues && run.run_until(now) {
-            if !self.follow_nodes(state, true, run) {
-                return !run.is_satisfied();
-            }
-        }
-        false
-    }
-
-    /// Returns whether a node was woken for a request.
-    fn follow_nodes(&mut self, state: &RunState, may_run: bool, run: &mut dyn GuestRun) -> bool {
-        let mut processes = state.processes.borrow_mut();
-        self.live.extend((self.known..processes.len()).map(ProcessId));
-        self.known = processes.len();
-
-        let mut has_woken = false;
-
-        for &id in &self.live {
-            let process = &mut processes[id.0];
-            if !matches!(process.phase, Phase::Starting | Phase::Ended) {
-                self.follow_node(id, process, may_run && run.is_up(process.guest.node));
-            }
-            // The tasks are only dropped after the run: a killed process runs no destructors.
-            if process.has_ended()
-                && let Some(tasks) = process.tasks
-            {
-                self.handle.pause(tasks);
-            }
-            if std::mem::take(&mut process.needs_wake) {
-                run.wake(process.guest.node);
-                has_woken = true;
-            }
-        }
-        self.live.retain(|id| !processes[id.0].has_ended());
-        has_woken
-    }
-
-    fn follow_node(&self, id: ProcessId, process: &mut Process, may_run: bool) {
-        let name = &process.guest.name;
-        let tasks = *process.tasks.get_or_insert_with(|| {
-            let program = self.programs.by_name[name].clone();
-            // With `restart_on_panic`, madsim kills the node instead of unwinding the simulation.
-            let node = self.handle.create_node().name(name).restart_on_panic().build();
-            node.spawn(async move { drop(madsim::task::spawn_local(run_program(id, program))) });
-            node.id()
-        });
-
-        if process.are_tasks_paused == may_run {
-            process.are_tasks_paused = !may_run;
-            if may_run { self.handle.resume(tasks) } else { self.handle.pause(tasks) }
-        }
-        if process.phase == Phase::StopRequested && may_run {
-            process.phase = Phase::Stopping;
-            // madsim kills the tasks unless one of them has asked for the signal.
-            self.handle.send_ctrl_c(tasks);
-            if self.handle.is_exit(tasks) || process.finished_at.is_some() {
-                process.exit();
-            }
-        }
-    }
-}
-
-/// The first task of a process.
-async fn run_program(id: ProcessId, program: Program) {
-    let _guard = PanicGuard(id);
-    let mut main = pin!(async { (program.main)().await });
-    // madsim would catch the panic too, but would print a line for it in every run.
-    let result = poll_fn(|cx| match catch_unwind(AssertUnwindSafe(|| main.as_mut().poll(cx))) {
-        Ok(poll) => poll.map(Ok),
-        Err(panic) => Poll::Ready(Err(panic)),
-    });
-    let Ok(error) = result.await else { return };
-
-    if let Some(error) = error {
-        fail(Some(id), "error", &format!("returned an error: {error}"));
-    } else {
-        emit(Some(id), GuestEvent::Finished);
-        id.with(|process| {
-            process.finished_at = Some(now());
-            if process.phase == Phase::Stopping {
-                process.exit();
-            }
-        });
-    }
-    // The tasks that the program has spawned continue, so the guard is still needed.
-    pending().await
-}
-
-/// Reports a panic when it is dropped while its process is running: nothing else ends that task.
-struct PanicGuard(ProcessId);
-
-impl Drop for PanicGuard {
-    fn drop(&mut self) {
-        RunState::try_with(|state| {
-            emit(Some(self.0), diagnostics::panic_failure(self.0));
-            state.wake_executor();
-        });
     }
 }

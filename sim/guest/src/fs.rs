@@ -11,29 +11,33 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ffi::OsString;
 use std::io::{self, ErrorKind, SeekFrom};
+use std::panic::Location;
 use std::path::{Component, Path, PathBuf};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
-use machine::{Disk, DiskError, Ticket, path_below};
+use machine::{Disk, DiskError, Ticket, parent_dir, path_below};
 use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::sync::oneshot;
 
-use crate::journal::{self, Payload};
+use crate::calls::{Call, describe_result};
+use crate::journal::Payload;
 use crate::process::{GuestContext, ProcessId, Reply};
 
 /// Sparse files are not simulated, so the zeros of a hole take real memory.
 const HOLE_BYTES_MAX: u64 = 1 << 30;
 
 /// Returns `Pending` if the disk blocks, and is then called again.
-type DiskCall = Box<dyn FnMut(&mut Files, &mut dyn Disk) -> Poll<()>>;
+type DiskCall = Box<dyn FnMut(&mut Files, &mut dyn Disk) -> Poll<()> + Send>;
 
 /// The open files and the unfinished disk calls of one process.
 #[derive(Default)]
 pub(crate) struct Files {
     /// Whether the process has made any disk call.
     pub is_used: bool,
+    /// Whether a call has failed with an I/O error.
+    pub has_failed: bool,
     last_id: u64,
     open: BTreeMap<u64, OpenFile>,
     /// Calls run in order, so a blocked one holds up the others.
@@ -57,6 +61,7 @@ impl Files {
 
     pub fn synced(&mut self, ticket: Ticket, result: Result<(), DiskError>) {
         let sender = self.syncs.remove(&ticket).expect("only files start a sync");
+        self.has_failed |= result == Err(DiskError::Io);
         drop(sender.send(result.map_err(io_error)));
     }
 
@@ -66,9 +71,9 @@ impl Files {
 }
 
 /// Queues a disk call, which runs even if its reply is dropped.
-fn submit<R: 'static>(
+fn submit<R: Send + 'static>(
     process: ProcessId,
-    mut call: impl FnMut(&mut Files, &mut dyn Disk) -> Result<R, DiskError> + 'static,
+    mut call: impl FnMut(&mut Files, &mut dyn Disk) -> Result<R, DiskError> + Send + 'static,
 ) -> Reply<io::Result<R>> {
     let (sender, reply) = Reply::channel();
     let mut sender = Some(sender);
@@ -77,6 +82,7 @@ fn submit<R: 'static>(
         if let Err(DiskError::WouldBlock(_)) = result {
             return Poll::Pending;
         }
+        files.has_failed |= matches!(result, Err(DiskError::Io));
         drop(sender.take().expect("a call completes once").send(result.map_err(io_error)));
         Poll::Ready(())
     });
@@ -116,32 +122,76 @@ fn is_dir(disk: &dyn Disk, path: &str) -> bool {
     disk.contents().expect("the disk is simulated").is_dir(path)
 }
 
+/// A disk call of the guest's code that has called the caller.
+#[track_caller]
+fn disk_call(operation: &'static str, path: &str) -> Call {
+    Call::new(operation, path).on_disk()
+}
+
 /// Reads a whole file.
-pub async fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
+#[track_caller]
+pub fn read(path: impl AsRef<Path>) -> impl Future<Output = io::Result<Vec<u8>>> {
     let path = absolute(path);
-    let bytes = submit(ProcessId::current(), move |_, disk| {
-        let len = disk.len(&path)?;
-        disk.read(&path, 0, len as usize)
-    });
-    Ok(bytes.await?.into())
+    let call = disk_call("read", &path);
+    let contents = async move {
+        let bytes = submit(ProcessId::current(), move |_, disk| {
+            let len = disk.len(&path)?;
+            disk.read(&path, 0, len as usize)
+        });
+        Ok(Vec::from(bytes.await?))
+    };
+    call.run(contents, |result| match result {
+        Ok(bytes) => Some(Payload(bytes).to_string()),
+        Err(_) => describe_result(result),
+    })
 }
 
 /// Reads a whole file as UTF-8.
-pub async fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
-    String::from_utf8(read(path).await?)
-        .map_err(|error| io::Error::new(ErrorKind::InvalidData, error))
+#[track_caller]
+pub fn read_to_string(path: impl AsRef<Path>) -> impl Future<Output = io::Result<String>> {
+    let bytes = read(path);
+    async {
+        let text = String::from_utf8(bytes.await?);
+        text.map_err(|error| io::Error::new(ErrorKind::InvalidData, error))
+    }
 }
 
 /// Creates or truncates a file, and then writes to it. This does not sync.
-pub async fn write(path: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> io::Result<()> {
-    let mut file = File::create(path).await?;
-    file.write_all(contents.as_ref()).await?;
-    file.flush().await
+#[track_caller]
+pub fn write(
+    path: impl AsRef<Path>,
+    contents: impl AsRef<[u8]>,
+) -> impl Future<Output = io::Result<()>> {
+    let file = File::create(path);
+    async move {
+        let mut file = file.await?;
+        file.write_all(contents.as_ref()).await?;
+        file.flush().await
+    }
+}
+
+/// Copies a file, and returns its length. This does not sync.
+#[track_caller]
+pub fn copy(from: impl AsRef<Path>, to: impl AsRef<Path>) -> impl Future<Output = io::Result<u64>> {
+    let (bytes, file) = (read(from), File::create(to));
+    async {
+        let (bytes, mut file) = (bytes.await?, file.await?);
+        file.write_all(&bytes).await?;
+        file.flush().await.map(|()| bytes.len() as u64)
+    }
 }
 
 /// Renames a file or a directory. A file replaces any file that has the new name.
-pub async fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
+#[track_caller]
+pub fn rename(
+    from: impl AsRef<Path>,
+    to: impl AsRef<Path>,
+) -> impl Future<Output = io::Result<()>> {
     let (from, to) = (absolute(from), absolute(to));
+    disk_call("rename", &format!("{from} to {to}")).run(rename_now(from, to), describe_result)
+}
+
+async fn rename_now(from: String, to: String) -> io::Result<()> {
     if from != to && path_below(&to, &from).is_some() {
         return Err(ErrorKind::InvalidInput.into());
     }
@@ -163,8 +213,13 @@ pub async fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<
 }
 
 /// Removes a file.
-pub async fn remove_file(path: impl AsRef<Path>) -> io::Result<()> {
+#[track_caller]
+pub fn remove_file(path: impl AsRef<Path>) -> impl Future<Output = io::Result<()>> {
     let path = absolute(path);
+    disk_call("remove", &path).run(remove_file_now(path), describe_result)
+}
+
+async fn remove_file_now(path: String) -> io::Result<()> {
     let removed = submit(ProcessId::current(), move |files, disk| {
         disk.remove(&path)?;
         files.open.retain(|_, file| file.path != path);
@@ -173,9 +228,28 @@ pub async fn remove_file(path: impl AsRef<Path>) -> io::Result<()> {
     removed.await
 }
 
-/// Creates a directory and its parents, unless they exist.
-pub async fn create_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
+/// Creates a directory, whose parent must exist.
+#[track_caller]
+pub fn create_dir(path: impl AsRef<Path>) -> impl Future<Output = io::Result<()>> {
     let path = absolute(path);
+    let created = create_dir_all(path.clone());
+    async move {
+        if try_exists(&path).await? {
+            return Err(ErrorKind::AlreadyExists.into());
+        }
+        metadata(parent_dir(&path)).await?;
+        created.await
+    }
+}
+
+/// Creates a directory and its parents, unless they exist.
+#[track_caller]
+pub fn create_dir_all(path: impl AsRef<Path>) -> impl Future<Output = io::Result<()>> {
+    let path = absolute(path);
+    disk_call("mkdir", &path).run(create_dir_all_now(path), describe_result)
+}
+
+async fn create_dir_all_now(path: String) -> io::Result<()> {
     let created = submit(ProcessId::current(), move |_, disk| {
         let contents = disk.contents().expect("the disk is simulated");
         if Path::new(&path).ancestors().any(|path| contents.file_len(&absolute(path)).is_some()) {
@@ -187,9 +261,41 @@ pub async fn create_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
 }
 
 /// Removes an empty directory.
-pub async fn remove_dir(path: impl AsRef<Path>) -> io::Result<()> {
+#[track_caller]
+pub fn remove_dir(path: impl AsRef<Path>) -> impl Future<Output = io::Result<()>> {
     let path = absolute(path);
+    disk_call("rmdir", &path).run(remove_dir_now(path), describe_result)
+}
+
+async fn remove_dir_now(path: String) -> io::Result<()> {
     submit(ProcessId::current(), move |_, disk| disk.remove_dir(&path)).await
+}
+
+/// Removes a directory and everything in it, one entry at a time.
+#[track_caller]
+pub fn remove_dir_all(path: impl AsRef<Path>) -> impl Future<Output = io::Result<()>> {
+    let place = Location::caller();
+    let mut directories = vec![absolute(path)];
+    async move {
+        let mut next = 0;
+        while let Some(directory) = directories.get(next) {
+            next += 1;
+            for entry in read_dir(directory).await?.0 {
+                let path = absolute(entry.path());
+                if entry.metadata().await?.is_dir() {
+                    directories.push(path);
+                } else {
+                    let call = Call::at(place, "remove", &path).on_disk();
+                    call.run(remove_file_now(path), describe_result).await?;
+                }
+            }
+        }
+        for path in directories.into_iter().rev() {
+            let call = Call::at(place, "rmdir", &path).on_disk();
+            call.run(remove_dir_now(path), describe_result).await?;
+        }
+        Ok(())
+    }
 }
 
 /// Whether a file or directory exists.
@@ -266,6 +372,16 @@ impl DirEntry {
         self.0.clone()
     }
 
+    /// The type and the length of the entry.
+    pub async fn metadata(&self) -> io::Result<Metadata> {
+        metadata(&self.0).await
+    }
+
+    /// The same as [`Self::metadata`], which has the methods of a file type.
+    pub async fn file_type(&self) -> io::Result<Metadata> {
+        self.metadata().await
+    }
+
     /// The entry's name.
     pub fn file_name(&self) -> OsString {
         self.0.file_name().expect("the path ends with the name").to_owned()
@@ -302,14 +418,24 @@ impl OpenOptions {
     flags!(read write append truncate create create_new);
 
     /// Opens a file, or a directory in order to sync it.
-    pub async fn open(&self, path: impl AsRef<Path>) -> io::Result<File> {
-        let Self { read, truncate, create, create_new, .. } = *self;
+    #[track_caller]
+    pub fn open(&self, path: impl AsRef<Path>) -> impl Future<Output = io::Result<File>> {
+        self.open_from(Location::caller(), absolute(path))
+    }
+
+    async fn open_from(self, place: &'static Location<'static>, path: String) -> io::Result<File> {
+        let operation = if self.truncate { "create or truncate" } else { "open" };
+        let call = Call::at(place, operation, &path).on_disk();
+        call.run(self.open_now(place, path), describe_result).await
+    }
+
+    async fn open_now(self, place: &'static Location<'static>, path: String) -> io::Result<File> {
+        let Self { read, truncate, create, create_new, .. } = self;
         if !self.may_write() && (!read || truncate || create || create_new) {
             return Err(ErrorKind::InvalidInput.into());
         }
-        let path = absolute(path);
         let process = ProcessId::current();
-        process.with(|process| journal::add(&process.guest, format_args!("opens {path}")));
+        let opened_as = path.clone();
         let id = submit(process, move |files, disk| {
             match Metadata::of(&path, disk) {
                 Ok(_) if create_new => return Ok(None),
@@ -323,7 +449,16 @@ impl OpenOptions {
             Ok(Some(files.last_id))
         });
         let id = id.await?.ok_or(ErrorKind::AlreadyExists)?;
-        Ok(File { process, id, options: *self, reading: None, writing: None, seeking: None })
+        Ok(File {
+            process,
+            id,
+            opened_as,
+            place,
+            options: self,
+            reading: None,
+            writing: None,
+            seeking: None,
+        })
     }
 
     fn may_write(&self) -> bool {
@@ -337,6 +472,9 @@ impl OpenOptions {
 pub struct File {
     process: ProcessId,
     id: u64,
+    opened_as: String,
+    /// Where the file was opened. Reads and writes come from tokio's code, so they have this place.
+    place: &'static Location<'static>,
     options: OpenOptions,
     reading: Option<Reply<io::Result<Bytes>>>,
     writing: Option<Reply<io::Result<()>>>,
@@ -346,13 +484,23 @@ pub struct File {
 
 impl File {
     /// Opens a file for reading, or a directory in order to sync it.
-    pub async fn open(path: impl AsRef<Path>) -> io::Result<Self> {
-        Self::options().read(true).open(path).await
+    #[track_caller]
+    pub fn open(path: impl AsRef<Path>) -> impl Future<Output = io::Result<Self>> {
+        Self::options().read(true).open_from(Location::caller(), absolute(path))
     }
 
     /// Creates or truncates a file, and opens it for writing.
-    pub async fn create(path: impl AsRef<Path>) -> io::Result<Self> {
-        Self::options().write(true).create(true).truncate(true).open(path).await
+    #[track_caller]
+    pub fn create(path: impl AsRef<Path>) -> impl Future<Output = io::Result<Self>> {
+        let options = *Self::options().write(true).create(true).truncate(true);
+        options.open_from(Location::caller(), absolute(path))
+    }
+
+    /// Creates a file that must not exist, and opens it for reading and writing.
+    #[track_caller]
+    pub fn create_new(path: impl AsRef<Path>) -> impl Future<Output = io::Result<Self>> {
+        let options = *Self::options().read(true).write(true).create_new(true);
+        options.open_from(Location::caller(), absolute(path))
     }
 
     /// The same as [`OpenOptions::new`].
@@ -361,7 +509,12 @@ impl File {
     }
 
     /// Waits until all earlier writes are durable (fsync).
-    pub async fn sync_all(&self) -> io::Result<()> {
+    #[track_caller]
+    pub fn sync_all(&self) -> impl Future<Output = io::Result<()>> {
+        disk_call("sync", &self.opened_as).run(self.sync_now(), describe_result)
+    }
+
+    async fn sync_now(&self) -> io::Result<()> {
         let id = self.id;
         let started = submit(self.process, move |files, disk| {
             let path = &files.file(id)?.path;
@@ -374,12 +527,18 @@ impl File {
     }
 
     /// The same as [`Self::sync_all`].
-    pub async fn sync_data(&self) -> io::Result<()> {
-        self.sync_all().await
+    #[track_caller]
+    pub fn sync_data(&self) -> impl Future<Output = io::Result<()>> {
+        self.sync_all()
     }
 
     /// Truncates the file to `size` bytes, or extends it with zeros.
-    pub async fn set_len(&self, size: u64) -> io::Result<()> {
+    #[track_caller]
+    pub fn set_len(&self, size: u64) -> impl Future<Output = io::Result<()>> {
+        disk_call("truncate", &self.opened_as).run(self.set_len_now(size), describe_result)
+    }
+
+    async fn set_len_now(&self, size: u64) -> io::Result<()> {
         require(self.options.may_write())?;
         let resized = self.submit(move |file, disk| {
             extend(&file.path, size, disk)?;
@@ -393,9 +552,13 @@ impl File {
         self.submit(|file, disk| Metadata::of(&file.path, disk)).await
     }
 
-    fn submit<R: 'static>(
+    fn call(&self, operation: &'static str) -> Call {
+        Call::at(self.place, operation, &self.opened_as).on_disk()
+    }
+
+    fn submit<R: Send + 'static>(
         &self,
-        call: impl Fn(&mut OpenFile, &mut dyn Disk) -> Result<R, DiskError> + 'static,
+        call: impl Fn(&mut OpenFile, &mut dyn Disk) -> Result<R, DiskError> + Send + 'static,
     ) -> Reply<io::Result<R>> {
         let id = self.id;
         submit(self.process, move |files, disk| call(files.file(id)?, disk))
@@ -442,8 +605,12 @@ impl AsyncRead for File {
             if let Ok(file) = process.files.file(self.id) {
                 file.position += bytes.len() as u64;
             }
-        });
-        Poll::Ready(Ok(()))
+            if process.calls.is_observed && !bytes.is_empty() {
+                let description = Payload(&bytes).to_string();
+                ready!(process.called(&self.call("read"), false, description));
+            }
+            Poll::Ready(Ok(()))
+        })
     }
 }
 
@@ -455,9 +622,11 @@ impl AsyncWrite for File {
     ) -> Poll<io::Result<usize>> {
         require(self.options.may_write())?;
         ready!(self.as_mut().poll_flush(cx))?;
-        self.process.with(|process| {
-            journal::add(&process.guest, format_args!("writes {} to a file", Payload(bytes)));
-        });
+        let call =
+            self.process.with(|process| process.calls.is_observed).then(|| self.call("write"));
+        if let Some(call) = &call {
+            ready!(self.process.with(|process| process.poll_before(call, cx)));
+        }
         let appends = self.options.append;
         let copy = bytes.to_vec();
         self.reading = None;
@@ -470,11 +639,23 @@ impl AsyncWrite for File {
             file.position += copy.len() as u64;
             Ok(())
         }));
+        if let Some(call) = &call {
+            let description = Payload(bytes).to_string();
+            ready!(self.process.with(|process| process.called(call, true, description)));
+        }
         Poll::Ready(Ok(bytes.len()))
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.writing.is_some() { poll_call(&mut self.writing, cx) } else { Poll::Ready(Ok(())) }
+        if self.writing.is_none() {
+            return Poll::Ready(Ok(()));
+        }
+        let result = ready!(poll_call(&mut self.writing, cx));
+        if let Err(error) = &result {
+            let text = || format!("learns that its write to {} failed: {error}", self.opened_as);
+            self.process.with(|process| process.note(text, Some(self.place)));
+        }
+        Poll::Ready(result)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -509,6 +690,6 @@ impl AsyncSeek for File {
 impl Drop for File {
     fn drop(&mut self) {
         let id = self.id;
-        submit(self.process, move |files, _| Ok(files.open.remove(&id)));
+        submit(self.process, move |files, _| Ok(files.open.remove(&id).is_some()));
     }
 }

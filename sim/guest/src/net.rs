@@ -1,28 +1,32 @@
 //! TCP sockets on the simulated network, with the names and signatures of `tokio::net`.
 //!
-//! A guest's host name is its own name. Unlike on Linux, a host accepts any amount of data that its
-//! tasks have not read yet, so only a slow or broken link or a paused peer blocks a writer. UDP and
-//! Unix sockets are not simulated.
+//! A guest's host name is its own name. A writer blocks when about 400 KiB are unread. UDP and Unix
+//! sockets are not simulated.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::panic::Location;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
-use std::task::{Context, Poll, Waker};
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker, ready};
 
 use bytes::{Buf, Bytes};
-
 use machine::{CloseReason, Conn, Input, ListenError, Peer};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::journal::{self, Payload};
-use crate::process::{GuestContext, ProcessId};
-use crate::state::RunState;
+use crate::calls::{Call, describe_result};
+use crate::journal::Payload;
+use crate::process::{GuestContext, Process, ProcessId, Waiters};
+use crate::state::{RunState, intern};
+#[cfg(feature = "hyper")]
+pub use crate::transports::hyper::Connector;
 
 /// The maximum number of bytes that a single write accepts.
 const WRITE_MAX: usize = 64 * 1024;
+/// The unread bytes beyond which a stream holds back its peer (the default in `tcp_rmem`).
+const RECEIVE_BUFFER: usize = 128 * 1024;
 /// The start of Linux's `ip_local_port_range`.
 const FIRST_EPHEMERAL_PORT: u16 = 32_768;
 
@@ -111,13 +115,30 @@ pub(crate) struct Sockets {
 
 struct ListenerState {
     name: &'static str,
+    origin: Origin,
     /// The ids of the streams that have not been accepted yet.
     backlog: VecDeque<u64>,
-    waiters: Vec<Waker>,
+    waiters: Waiters,
 }
 
-#[derive(Default)]
+/// What identifies the calls on a stream. Those come from tokio's code, so their place is where the
+/// guest has connected or bound the listener.
+#[derive(Clone)]
+struct Origin {
+    place: &'static Location<'static>,
+    /// The peer: its address, or any client of the listener.
+    object: Arc<str>,
+    port: u16,
+}
+
+impl Origin {
+    fn call(&self, operation: &'static str) -> Call {
+        Call::at(self.place, operation, &self.object)
+    }
+}
+
 struct StreamState {
+    origin: Origin,
     /// `None` until the node has started to connect.
     conn: Option<Conn>,
     peer: String,
@@ -126,6 +147,9 @@ struct StreamState {
     has_peer_shut_down: bool,
     has_shut_down: bool,
     incoming: VecDeque<Bytes>,
+    incoming_bytes: usize,
+    /// Whether the world counts some of `incoming` against the peer's window.
+    holds_back_peer: bool,
     /// Bytes written by a task and not yet sent by the node.
     unsent_bytes: usize,
     /// Whether the connection's send buffer is full.
@@ -138,6 +162,10 @@ impl Sockets {
     fn next_id(&mut self) -> u64 {
         self.last_id += 1;
         self.last_id
+    }
+
+    fn listener(&mut self, id: u64) -> &mut ListenerState {
+        self.listeners.get_mut(&id).expect("binding has succeeded")
     }
 
     fn stream(&mut self, id: u64) -> &mut StreamState {
@@ -153,7 +181,13 @@ impl Sockets {
         match input {
             Input::Opened { .. } => stream.is_established = true,
             Input::Received { bytes, .. } if bytes.is_empty() => stream.has_peer_shut_down = true,
-            Input::Received { bytes, .. } => stream.incoming.push_back(bytes),
+            Input::Received { bytes, .. } => {
+                stream.incoming_bytes += bytes.len();
+                stream.incoming.push_back(bytes);
+                if stream.incoming_bytes > RECEIVE_BUFFER {
+                    stream.update_window(cx);
+                }
+            }
             Input::Drained { .. } => stream.is_full = false,
             Input::Closed { reason, .. } => stream.closed = Some(reason),
             _ => unreachable!("the input belongs to a connection"),
@@ -168,11 +202,11 @@ impl Sockets {
         let listener = self.listeners.values_mut().find(|listener| listener.name == name);
         let Some(listener) = listener else { return cx.abort(conn) };
         listener.backlog.push_back(id);
-        listener.waiters.drain(..).for_each(Waker::wake);
+        listener.waiters.wake();
 
         let peer = format!("{from}:{}", ephemeral_port(id));
-        let stream =
-            StreamState { conn: Some(conn), peer, is_established: true, ..StreamState::default() };
+        let stream = StreamState::new(listener.origin.clone(), peer);
+        let stream = StreamState { conn: Some(conn), is_established: true, ..stream };
         self.streams.insert(id, stream);
         self.stream_ids.insert(conn, id);
     }
@@ -185,8 +219,64 @@ impl Sockets {
 }
 
 impl StreamState {
+    fn new(origin: Origin, peer: String) -> Self {
+        Self {
+            origin,
+            conn: None,
+            peer,
+            is_established: false,
+            closed: None,
+            has_peer_shut_down: false,
+            has_shut_down: false,
+            incoming: VecDeque::new(),
+            incoming_bytes: 0,
+            holds_back_peer: false,
+            unsent_bytes: 0,
+            is_full: false,
+            reader: None,
+            writer: None,
+        }
+    }
+
+    /// Is ready when there is data, or at the end of the stream.
+    fn poll_readable(&mut self, cx: &Context<'_>) -> Poll<io::Result<()>> {
+        match self.closed {
+            _ if !self.incoming.is_empty() || self.has_peer_shut_down => Poll::Ready(Ok(())),
+            Some(CloseReason::EndOfStream) => Poll::Ready(Ok(())),
+            Some(reason) => Poll::Ready(Err(io_error(reason, &self.peer))),
+            None => wait(&mut self.reader, cx),
+        }
+    }
+
+    fn update_window(&mut self, cx: &mut GuestContext<'_>) {
+        let excess = self.incoming_bytes.saturating_sub(RECEIVE_BUFFER);
+        self.holds_back_peer = excess > 0;
+        cx.set_unread_bytes(self.conn(), excess);
+    }
+
+    /// Describes data on this stream, and names the peer unless the call does.
+    fn describe(&self, bytes: &[u8]) -> String {
+        if *self.origin.object == self.peer {
+            return Payload(bytes).to_string();
+        }
+        format!("{} ({})", Payload(bytes), self.peer_host())
+    }
+
+    fn peer_host(&self) -> &str {
+        self.peer.rsplit_once(':').map_or(&self.peer, |(host, _)| host)
+    }
+
     fn conn(&self) -> Conn {
         self.conn.expect("connecting is the first request for a stream")
+    }
+}
+
+impl Process {
+    /// Is ready when it is this task's turn, and the stream has data or has ended.
+    fn poll_readable(&mut self, id: u64, cx: &Context<'_>) -> Poll<io::Result<&mut StreamState>> {
+        let result = ready!(self.sockets.stream(id).poll_readable(cx));
+        ready!(self.calls.poll_turn(cx));
+        Poll::Ready(result.map(|()| self.sockets.stream(id)))
     }
 }
 
@@ -199,16 +289,6 @@ fn wake(waker: &mut Option<Waker>) {
 fn wait<R>(waker: &mut Option<Waker>, cx: &Context<'_>) -> Poll<R> {
     *waker = Some(cx.waker().clone());
     Poll::Pending
-}
-
-/// The world names listeners with static strings. Each distinct address is leaked once.
-fn listener_name(address: SocketAddr) -> &'static str {
-    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
-    let mut names = NAMES.lock().expect("nothing panics under this lock");
-    let address = address.to_string();
-    let name = names.get(address.as_str()).copied().unwrap_or_else(|| address.leak());
-    names.insert(name);
-    name
 }
 
 /// A listening socket. Dropping it resets the connections that it has not accepted.
@@ -225,20 +305,32 @@ impl TcpListener {
     ///
     /// # Errors
     /// The port is in use, or the address belongs to another host.
-    pub async fn bind(address: impl ToSocketAddrs) -> io::Result<Self> {
+    #[track_caller]
+    pub fn bind(address: impl ToSocketAddrs) -> impl Future<Output = io::Result<Self>> {
+        Self::bind_from(Location::caller(), address.to_address())
+    }
+
+    async fn bind_from(place: &'static Location<'static>, address: String) -> io::Result<Self> {
         let process = ProcessId::current();
         let id = process.with(|process| process.sockets.next_id());
-        let mut address = resolve(&address.to_address())?;
+        let mut address = resolve(&address)?;
         if address.port() == 0 {
             address.set_port(ephemeral_port(id));
         }
         // The listener exists before the first `await`, so that cancelling this call closes it.
         let listener = Self { process, id, address };
-        let name = listener_name(address);
+        let name = intern(&address.to_string());
+        let port = address.port();
+        let origin = Origin { place, object: format!("a client of port {port}").into(), port };
+        process.with(|process| process.note(|| format!("listens on {name}"), Some(place)));
         let bound = process.call(move |process, cx| {
-            journal::add(&process.guest, format_args!("listens on {name}"));
             cx.listen(name, name)?;
-            let state = ListenerState { name, backlog: VecDeque::new(), waiters: Vec::new() };
+            let state = ListenerState {
+                name,
+                origin,
+                backlog: VecDeque::new(),
+                waiters: Waiters::default(),
+            };
             process.sockets.listeners.insert(id, state);
             Ok(())
         });
@@ -256,15 +348,21 @@ impl TcpListener {
 
     /// Like [`Self::accept`], for hand-written futures and streams.
     pub fn poll_accept(&self, cx: &mut Context<'_>) -> Poll<io::Result<(TcpStream, SocketAddr)>> {
-        let id = self.process.with(|process| {
-            let state = process.sockets.listeners.get_mut(&self.id).expect("binding succeeded");
-            let is_waiting = state.waiters.iter().any(|waiter| waiter.will_wake(cx.waker()));
-            if state.backlog.is_empty() && !is_waiting {
-                state.waiters.push(cx.waker().clone());
+        let id = ready!(self.process.with(|process| {
+            if process.sockets.listener(self.id).backlog.is_empty() {
+                process.sockets.listener(self.id).waiters.add(cx);
+                return Poll::Pending;
             }
-            state.backlog.pop_front()
-        });
-        let Some(id) = id else { return Poll::Pending };
+            ready!(process.calls.poll_turn(cx));
+            let id =
+                process.sockets.listener(self.id).backlog.pop_front().expect("it is not empty");
+            if process.calls.is_observed {
+                let stream = process.sockets.stream(id);
+                let (call, peer) = (stream.origin.call("accept"), stream.peer_host().to_owned());
+                ready!(process.called(&call, false, peer));
+            }
+            Poll::Ready(id)
+        }));
         let stream = TcpStream { process: self.process, id };
         Poll::Ready(stream.peer_addr().map(|peer| (stream, peer)))
     }
@@ -300,13 +398,25 @@ impl TcpStream {
     ///
     /// # Errors
     /// The host is unknown, the connection is refused, or there is no response within 127 s.
-    pub async fn connect(address: impl ToSocketAddrs) -> io::Result<Self> {
+    #[track_caller]
+    pub fn connect(address: impl ToSocketAddrs) -> impl Future<Output = io::Result<Self>> {
+        Self::connect_from(Location::caller(), address.to_address())
+    }
+
+    pub(crate) async fn connect_from(
+        place: &'static Location<'static>,
+        address: String,
+    ) -> io::Result<Self> {
+        let call = Call::at(place, "connect to", &address);
+        call.run(Self::open(place, address), describe_result).await
+    }
+
+    async fn open(place: &'static Location<'static>, peer: String) -> io::Result<Self> {
         let process = ProcessId::current();
-        let state = StreamState { peer: address.to_address(), ..StreamState::default() };
         let id = process.with(|process| {
-            journal::add(&process.guest, format_args!("connects to {}", state.peer));
             let id = process.sockets.next_id();
-            process.sockets.streams.insert(id, state);
+            let origin = Origin { place, object: peer.as_str().into(), port: ephemeral_port(id) };
+            process.sockets.streams.insert(id, StreamState::new(origin, peer));
             id
         });
         process.request(move |process, cx| {
@@ -335,6 +445,34 @@ impl TcpStream {
         self.with(|state| resolve(&state.peer))
     }
 
+    /// The address of this end.
+    pub fn local_addr(&self) -> io::Result<SocketAddr> {
+        Ok(self.process.with(|process| {
+            SocketAddr::new(process.guest.ip.into(), process.sockets.stream(self.id).origin.port)
+        }))
+    }
+
+    /// Returns `true`; see [`Self::set_nodelay`].
+    pub fn nodelay(&self) -> io::Result<bool> {
+        Ok(true)
+    }
+
+    /// Waits for data, and copies it without consuming it. Returns 0 at the end of the stream.
+    pub async fn peek(&self, buffer: &mut [u8]) -> io::Result<usize> {
+        poll_fn(|cx| {
+            self.process.with(|process| {
+                let state = ready!(process.poll_readable(self.id, cx))?;
+                let incoming = state.incoming.iter().flatten();
+                Poll::Ready(Ok(buffer
+                    .iter_mut()
+                    .zip(incoming)
+                    .map(|(to, from)| *to = *from)
+                    .count()))
+            })
+        })
+        .await
+    }
+
     /// Does nothing, because Nagle's algorithm is not simulated.
     pub fn set_nodelay(&self, _nodelay: bool) -> io::Result<()> {
         Ok(())
@@ -356,14 +494,10 @@ impl TcpStream {
     }
 
     fn poll_receive(&self, cx: &Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        self.with(|state| {
-            if state.incoming.is_empty() && !state.has_peer_shut_down {
-                return match state.closed {
-                    Some(CloseReason::EndOfStream) => Poll::Ready(Ok(())),
-                    Some(reason) => Poll::Ready(Err(io_error(reason, &state.peer))),
-                    None => wait(&mut state.reader, cx),
-                };
-            }
+        let id = self.id;
+        self.process.with(|process| {
+            let state = ready!(process.poll_readable(id, cx))?;
+            let start = buffer.filled().len();
             // One read returns everything that has arrived, regardless of how it was written.
             while buffer.remaining() > 0
                 && let Some(bytes) = state.incoming.front_mut()
@@ -372,6 +506,19 @@ impl TcpStream {
                 buffer.put_slice(&bytes[..len]);
                 bytes.advance(len);
                 state.incoming.pop_front_if(|bytes| bytes.is_empty());
+            }
+            let read = &buffer.filled()[start..];
+            state.incoming_bytes -= read.len();
+
+            if state.holds_back_peer && state.incoming_bytes <= RECEIVE_BUFFER {
+                state.holds_back_peer = false;
+                process.request(move |process, cx| process.sockets.stream(id).update_window(cx));
+            }
+            if process.calls.is_observed && !read.is_empty() {
+                let state = process.sockets.stream(id);
+                let result = state.describe(read);
+                let call = state.origin.call("read from");
+                ready!(process.called(&call, false, result));
             }
             Poll::Ready(Ok(()))
         })
@@ -382,21 +529,30 @@ impl TcpStream {
         let len = bytes.len().min(WRITE_MAX);
         self.process.with(|process| {
             let state = process.sockets.stream(id);
-            match state.closed {
-                _ if state.has_shut_down => return Poll::Ready(Err(ErrorKind::BrokenPipe.into())),
-                // The first write to a closed peer succeeds, and only provokes a reset.
-                Some(CloseReason::EndOfStream) => state.has_shut_down = true,
-                Some(reason) => return Poll::Ready(Err(io_error(reason, &state.peer))),
-                None if state.is_full || state.unsent_bytes > GuestContext::SEND_BUFFER_LIMIT => {
-                    return wait(&mut state.writer, cx);
-                }
-                None => {}
-            }
+            let is_full = state.is_full || state.unsent_bytes > GuestContext::SEND_BUFFER_LIMIT;
+            let result = match state.closed {
+                _ if state.has_shut_down => Err(ErrorKind::BrokenPipe.into()),
+                Some(CloseReason::EndOfStream) => Ok(()),
+                Some(reason) => Err(io_error(reason, &state.peer)),
+                None if is_full => return wait(&mut state.writer, cx),
+                None => Ok(()),
+            };
+            ready!(process.calls.poll_turn(cx));
+            result?;
 
             let bytes = Bytes::copy_from_slice(&bytes[..len]);
+            let mut observed = None;
+            if process.calls.is_observed {
+                let state = process.sockets.stream(id);
+                let (call, description) = (state.origin.call("write to"), state.describe(&bytes));
+                ready!(process.poll_before(&call, cx));
+                observed = Some((call, description));
+            }
+
+            let state = process.sockets.stream(id);
             state.unsent_bytes += len;
-            let peer = &state.peer;
-            journal::add(&process.guest, format_args!("sends {} to {peer}", Payload(&bytes)));
+            // The first write to a closed peer succeeds, and only provokes a reset.
+            state.has_shut_down = state.closed.is_some();
             process.request(move |process, cx| {
                 let state = process.sockets.stream(id);
                 cx.send(state.conn(), bytes);
@@ -404,6 +560,9 @@ impl TcpStream {
                 state.is_full = cx.is_full(state.conn());
                 wake(&mut state.writer);
             });
+            if let Some((call, description)) = observed {
+                ready!(process.called(&call, true, description));
+            }
             Poll::Ready(Ok(len))
         })
     }
@@ -419,7 +578,7 @@ impl Drop for TcpStream {
         let id = self.id;
         self.process.request(move |process, cx| {
             let state = process.sockets.remove_stream(id);
-            journal::add(&process.guest, format_args!("disconnects from {}", state.peer));
+            process.note(|| format!("disconnects from {}", state.peer_host()), None);
             if state.incoming.is_empty() { cx.close(state.conn()) } else { cx.abort(state.conn()) }
         });
     }

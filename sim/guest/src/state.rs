@@ -1,56 +1,76 @@
 //! The state of this thread's run, and the functions through which guests read and report it.
 
-use std::any::{Any, TypeId, type_name};
-use std::cell::{OnceCell, RefCell};
-use std::collections::BTreeMap;
+use std::any::Any;
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::Location;
-use std::rc::Rc;
-use std::task::Waker;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use machine::Instant;
-use madsim::time::TimeHandle;
 use world::NodeId;
-use world::guests::{GuestEvent, GuestSetup};
+use world::guests::{AwaitedPoint, GuestEvent, GuestSetup, Subscription};
 
-use crate::journal;
+use crate::journal::{self, Entry};
 use crate::process::{Process, ProcessId};
+use crate::watchdog::Progress;
 
 thread_local! {
-    static RUN: OnceCell<RunState> = const { OnceCell::new() };
+    static RUN: RefCell<Option<Box<RunState>>> = const { RefCell::new(None) };
 }
 
 pub(crate) struct RunState {
     pub setup: GuestSetup,
-    pub clock: TimeHandle,
-    /// The reading of `clock` at the start of the run.
-    pub started_at: std::time::Instant,
+    pub progress: Arc<Progress>,
+    pub now: Cell<Instant>,
+    /// The process whose turn it is.
+    pub current: Cell<Option<ProcessId>>,
     /// All processes so far. Those that have ended stay, because their handles may outlive them.
     pub processes: RefCell<Vec<Process>>,
     /// The events that the executor has not passed on yet.
-    pub events: RefCell<Vec<(Instant, NodeId, GuestEvent)>>,
-    pub executor: RefCell<Option<Waker>>,
-    /// Each value is a `RefCell` of the type with that id.
-    pub shared: RefCell<BTreeMap<TypeId, Rc<dyn Any>>>,
+    pub events: RefCell<Vec<(NodeId, GuestEvent)>>,
+    /// The points for which steps still wait.
+    pub awaited_points: RefCell<Vec<AwaitedPoint>>,
+    /// `None` unless the run is being recorded.
+    pub journal: RefCell<Option<Vec<Entry>>>,
+    pub subscriptions: RefCell<BTreeSet<Subscription>>,
+    /// The topic of each consumer group.
+    group_topics: RefCell<BTreeMap<String, String>>,
+    /// A `Mutex` with the value of each [`crate::Shared`].
+    pub shared: RefCell<BTreeMap<&'static str, Arc<dyn Any + Send + Sync>>>,
 }
 
 impl RunState {
-    pub fn install(setup: GuestSetup, clock: TimeHandle) {
-        let state = Self {
-            setup,
-            started_at: clock.now_instant(),
-            clock,
+    pub fn install(setup: GuestSetup, progress: Arc<Progress>) {
+        let state = Box::new(Self {
+            progress,
+            now: Cell::new(Instant::ZERO),
+            current: Cell::default(),
             processes: RefCell::default(),
             events: RefCell::default(),
-            executor: RefCell::default(),
+            awaited_points: RefCell::new(setup.awaited_points.clone()),
+            journal: RefCell::new(journal::IS_RECORDED.get().then(Vec::new)),
+            subscriptions: RefCell::default(),
+            group_topics: RefCell::default(),
             shared: RefCell::default(),
-        };
-        assert!(RUN.with(|run| run.set(state).is_ok()), "each run with guests has its own thread");
+            setup,
+        });
+        state.enter();
+    }
+
+    /// Makes this the state of the calling thread.
+    pub fn enter(self: Box<Self>) {
+        assert!(RUN.replace(Some(self)).is_none(), "each run with guests has its own thread");
+    }
+
+    /// Takes the state from the calling thread.
+    pub fn leave() -> Box<Self> {
+        RUN.take().expect("it is this thread's turn")
     }
 
     /// Returns `None` if this thread has no run, or is exiting.
     pub fn try_with<R>(read: impl FnOnce(&Self) -> R) -> Option<R> {
-        RUN.try_with(|run| run.get().map(read)).ok()?
+        RUN.try_with(|run| run.borrow().as_deref().map(read)).ok()?
     }
 
     #[track_caller]
@@ -58,45 +78,49 @@ impl RunState {
         Self::try_with(read).expect("call this from a guest, a `final_check` or `Scenario::drive`")
     }
 
-    pub fn elapsed(&self) -> Duration {
-        self.clock.now_instant() - self.started_at
+    /// Calls `turn`, which runs the code of this process.
+    pub fn as_process<R>(id: ProcessId, turn: impl FnOnce() -> R) -> R {
+        Self::with(|run| {
+            run.current.set(Some(id));
+            run.progress.begin_turn(run.processes.borrow()[id.0].guest_index, run.now.get());
+        });
+        let result = turn();
+        Self::with(|run| {
+            run.current.set(None);
+            run.progress.end_turn();
+        });
+        result
     }
+}
 
-    /// The guests' time, rounded down. The world is never ahead of it.
-    pub fn now(&self) -> Instant {
-        Instant::from_micros(self.elapsed().as_micros() as u64)
-    }
-
-    pub fn wake_executor(&self) {
-        if let Some(waker) = self.executor.take() {
-            waker.wake();
+/// Queues an event of a process, or of the test.
+pub(crate) fn emit(process: Option<ProcessId>, event: GuestEvent) {
+    match process {
+        Some(process) => process.with(|process| process.emit(event)),
+        // The test's own events name no node in any output, so any node will do.
+        None => {
+            RunState::with(|run| run.events.borrow_mut().push((run.setup.nodes[0].node, event)))
         }
     }
 }
 
-/// Queues an event without waking the executor. madsim draws a random number for each task that it
-/// polls, so waking would let a log line change the run.
-pub(crate) fn emit(process: Option<ProcessId>, event: GuestEvent) {
-    RunState::with(|run| {
-        let node = match process {
-            // Only destructors still run in such a process.
-            Some(process) if process.with(|process| process.has_ended()) => return,
-            Some(process) => process.with(|process| process.guest.node),
-            // The test's own events name no node in any output, so any node will do.
-            None => run.setup.nodes[0].node,
-        };
-        run.events.borrow_mut().push((run.now(), node, event));
-    });
-}
-
 /// Fails the run. `what` follows the name of the guest, if there is one.
 pub(crate) fn fail(process: Option<ProcessId>, reason: &str, what: &str) {
-    let message = match process {
-        Some(process) => format!("{} {what}", process.name()),
-        None => what.to_owned(),
-    };
-    emit(process, GuestEvent::Failed { reason: reason.to_owned(), message });
-    RunState::with(RunState::wake_executor);
+    match process {
+        Some(process) => process.with(|process| process.fail(reason, what)),
+        None => {
+            emit(None, GuestEvent::Failed { reason: reason.to_owned(), message: what.to_owned() })
+        }
+    }
+}
+
+/// The world names listeners and coverage points with static strings. Each is leaked once.
+pub(crate) fn intern(name: &str) -> &'static str {
+    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    let mut names = NAMES.lock().expect("nothing panics under this lock");
+    let name = names.get(name).copied().unwrap_or_else(|| name.to_owned().leak());
+    names.insert(name);
+    name
 }
 
 /// When the program in a guest's latest process returned successfully, in this thread's run.
@@ -115,7 +139,7 @@ pub fn name() -> String {
 /// The simulated time since the start of the run, as in reports. It is the same for all guests.
 #[track_caller]
 pub fn now() -> Duration {
-    RunState::with(RunState::elapsed)
+    Duration::from_micros(RunState::with(|run| run.now.get().as_micros()))
 }
 
 /// The wall clock of the calling guest's host. Only this clock follows `clock_jump` and
@@ -150,37 +174,19 @@ pub fn workload_groups() -> Vec<String> {
     RunState::with(|run| run.setup.workload_groups.clone())
 }
 
-/// Calls `access` with the run's one value of type `T`, which starts as `T::default()`.
-///
-/// Use it for what the test observes across guests, such as a history of operations, or to stand in
-/// for a database. No fault affects it. A `static` or a captured `Arc` would instead carry state
-/// from one seed to the next.
-///
-/// # Panics
-/// Outside a run, or if `access` asks for the same type again.
+/// Records that the calling guest consumes a topic. Returns the topic that the first member of its
+/// group consumes.
 #[track_caller]
-pub fn shared<T: Default + 'static, R>(access: impl FnOnce(&mut T) -> R) -> R {
-    let id = TypeId::of::<T>();
-    let existing = RunState::with(|run| run.shared.borrow().get(&id).cloned());
-    let value = existing.unwrap_or_else(|| Rc::new(RefCell::new(T::default())));
-    RunState::with(|run| run.shared.borrow_mut().insert(id, value.clone()));
-
-    if let Some(process) = ProcessId::try_current() {
-        let place = Location::caller();
-        process.with(|process| {
-            journal::add(&process.guest, format_args!("calls `shared` at {place}"));
-        });
-        // A test may be waiting for this change.
-        RunState::with(RunState::wake_executor);
-    }
-    let cell: &RefCell<T> = value.downcast_ref().expect("the key is the type's id");
-    let Ok(mut value) = cell.try_borrow_mut() else {
-        panic!("`shared` was called again for {} inside its closure", type_name::<T>());
-    };
-    access(&mut value)
+pub fn subscribe(topic: &str, group: Option<&str>) -> String {
+    let subscription = Subscription { guest: name(), topic: topic.to_owned() };
+    RunState::with(|run| {
+        run.subscriptions.borrow_mut().insert(subscription);
+        let Some(group) = group else { return topic.to_owned() };
+        run.group_topics.borrow_mut().entry(group.to_owned()).or_insert(topic.to_owned()).clone()
+    })
 }
 
-/// Fails the run unless `condition` is true. Unlike a panic, this cannot be caught.
+/// Fails the run unless `condition` is true. The report names the property.
 ///
 /// # Panics
 /// If the condition is false outside a run.
@@ -197,9 +203,19 @@ pub fn always(condition: bool, property: &str) {
 }
 
 /// Marks a coverage point as reached. With `.expect(sometimes(point))`, the test fails unless some
-/// seed gets here. Does nothing outside a run.
+/// seed gets here. A step with `.on(point)` fires before the guest's next call or wait. Does nothing
+/// outside a run.
+#[track_caller]
 pub fn reached(point: &'static str) {
-    if RunState::try_with(|_| ()).is_some() {
-        emit(ProcessId::try_current(), GuestEvent::Reached(point));
+    let place = Location::caller();
+    if let Some(process) = ProcessId::try_current() {
+        process.with(|process| {
+            process.note(|| format!("reaches `{point}`"), Some(place));
+            if !process.pass(point) {
+                process.emit(GuestEvent::Reached(point));
+            }
+        });
+    } else if RunState::try_with(|_| ()).is_some() {
+        emit(None, GuestEvent::Reached(point));
     }
 }

@@ -37,6 +37,8 @@ pub trait Environment {
     fn queued_bytes(&self, conn: Conn) -> usize;
     /// Does nothing by default, because simulated peers limit their own in-flight requests.
     fn set_reading(&mut self, _conn: Conn, _is_reading: bool) {}
+    /// Does nothing by default, because only simulated machines buffer for a slower reader.
+    fn set_unread_bytes(&mut self, _conn: Conn, _count: usize) {}
     /// Defaults to `false`, because every peer in a simulation is a simulated node.
     fn is_external(&self, _conn: Conn) -> bool {
         false
@@ -169,6 +171,12 @@ impl<'a, E> Context<'a, E> {
     /// unnoticed.
     pub fn set_reading(&mut self, conn: Conn, is_reading: bool) {
         self.environment.set_reading(conn, is_reading);
+    }
+
+    /// States how many received bytes still wait for their reader. They count as queued at the
+    /// peer, as if they were in the kernel's receive buffer.
+    pub fn set_unread_bytes(&mut self, conn: Conn, count: usize) {
+        self.environment.set_unread_bytes(conn, count);
     }
 
     /// Whether an accepted connection comes from outside the program that runs this node and its

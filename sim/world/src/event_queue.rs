@@ -39,6 +39,8 @@ pub(crate) enum QueuedEvent {
     ConnectFailed { socket: SocketId, generation: u32, reason: CloseReason },
     /// This socket learns that the peer has read what was queued.
     Drained { socket: SocketId, generation: u32, cause: Cause },
+    /// A socket asks whether its peer, whose reader is behind, still exists.
+    WindowProbe { socket: SocketId, generation: u32 },
     /// A node's wake-up timer may be due.
     WakeDue { node: u32, token: u32 },
     /// The node can handle the first input in its inbox.

@@ -3,11 +3,13 @@
 //! Both sides are trait objects, so that the runner compiles identically with and without madsim.
 
 use core::net::Ipv4Addr;
+use core::ops::Range;
+use core::panic::Location;
 
 use machine::{Context, Input, Instant, Level};
 use serde::Serialize;
 
-use crate::NodeId;
+use crate::{NodeId, RevertedFile};
 
 /// Something that a guest reports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -64,6 +66,62 @@ pub struct GuestSetup {
     pub workload_groups: Vec<String>,
     /// Whether anything receives debug log lines.
     pub has_log: bool,
+    /// The coverage points for which steps wait.
+    pub awaited_points: Vec<AwaitedPoint>,
+}
+
+/// A coverage point for which a step waits.
+#[derive(Clone, Debug)]
+pub struct AwaitedPoint {
+    /// The name of the point.
+    pub name: String,
+    /// The times at which the step would fire.
+    pub times: Range<Instant>,
+    /// The guest whose process the step ends at once, if there is one.
+    pub crashes: Option<String>,
+    /// The guest whose disk the step makes fail, if there is one.
+    pub fails_disk_of: Option<String>,
+}
+
+/// The moment before or after a call of a guest, at which a step can fire.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CallPoint {
+    /// Such as `server: after sync /log`.
+    pub name: String,
+    /// The name of the guest.
+    pub guest: String,
+    /// What the call does, such as `sync`.
+    pub operation: &'static str,
+    /// The call, or for a stream or an open file the call that created it.
+    pub place: &'static Location<'static>,
+    /// Whether the call has not begun yet.
+    pub is_before: bool,
+    /// Whether the call uses the disk. All others use the network.
+    pub is_disk_call: bool,
+    /// Whether these are the calls of a restarted process, of a kind that its first process made at
+    /// most once.
+    pub is_in_recovery: bool,
+    /// A few of the times at which the guest got here, the most typical first.
+    pub visits: Vec<Visit>,
+}
+
+/// One time at which a guest has reached a [`CallPoint`].
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Visit {
+    /// The simulated time.
+    pub at: Instant,
+    /// The coverage point. It ends with a number, such as `(2)`, unless this is the first visit at
+    /// this time.
+    pub point: String,
+}
+
+/// A topic that a guest has consumed.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Subscription {
+    /// The name of the guest.
+    pub guest: String,
+    /// The name of the topic.
+    pub topic: String,
 }
 
 /// The code of a scenario's guests.
@@ -93,6 +151,9 @@ pub trait GuestExecutor {
 
     /// Whether any guest has used its simulated disk.
     fn has_used_disk(&self) -> bool;
+
+    /// The subscriptions of the guests' consumers.
+    fn subscriptions(&self) -> Vec<Subscription>;
 }
 
 /// The executor's handle to a run.
@@ -111,6 +172,9 @@ pub trait GuestRun {
 
     /// See [`crate::World::is_up`].
     fn is_up(&self, node: NodeId) -> bool;
+
+    /// See [`crate::World::take_reverted_files`].
+    fn take_reverted_files(&mut self, node: NodeId) -> Vec<RevertedFile>;
 
     /// Records an event at the current time.
     fn on_event(&mut self, node: NodeId, event: GuestEvent);

@@ -41,6 +41,7 @@ mod trace;
 mod world;
 mod world_state;
 
+pub use disk::RevertedFile;
 pub use panics::{Panic, catch_panic};
 pub use trace::Trace;
 pub use world::*;

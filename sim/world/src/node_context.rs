@@ -146,6 +146,11 @@ impl Environment for NodeContext<'_> {
         self.state.tcp.send_unstored(id, count, self.state.queue.now());
     }
 
+    fn set_unread_bytes(&mut self, conn: Conn, count: usize) {
+        let WorldState { tcp, queue, .. } = &mut *self.state;
+        tcp.set_buffered_bytes(self.id, conn, count, queue);
+    }
+
     fn queued_bytes(&self, conn: Conn) -> usize {
         self.state.tcp.queued_bytes(self.id, conn)
     }

@@ -107,6 +107,10 @@ struct Socket {
     queued_bytes: usize,
     /// Received bytes that are waiting in the node's inbox.
     unread_bytes: usize,
+    /// Received bytes that the machine has handled, but that still count as queued at the peer.
+    buffered_bytes: usize,
+    /// Whether a [`QueuedEvent::WindowProbe`] of this socket is scheduled.
+    is_probing: bool,
     was_full: bool,
     retransmission: Option<Retransmission>,
     retransmission_token: u32,
@@ -966,8 +970,54 @@ impl Tcp {
         queue: &mut Queue,
     ) -> Option<()> {
         let id = self.socket_of(node, conn)?;
-        let (socket, peer) = self.connections.ends(id);
+        let socket = self.connections.socket_mut(id);
         socket.unread_bytes = socket.unread_bytes.saturating_sub(len);
+        self.open_window(id, len, cause, queue);
+        Some(())
+    }
+
+    /// See [`Context::set_unread_bytes`].
+    pub(crate) fn set_buffered_bytes(
+        &mut self,
+        node: u32,
+        conn: Conn,
+        count: usize,
+        queue: &mut Queue,
+    ) {
+        let Some(id) = self.socket_of(node, conn) else { return };
+        let (socket, peer) = self.connections.ends(id);
+        let before = std::mem::replace(&mut socket.buffered_bytes, count);
+        peer.queued_bytes += count;
+        if count > 0 && !std::mem::replace(&mut peer.is_probing, true) {
+            let probe = QueuedEvent::WindowProbe { socket: id ^ 1, generation: peer.generation };
+            queue.push(queue.now() + WINDOW_PROBE_MICROS, probe);
+        }
+        self.open_window(id, before, queue.step, queue);
+    }
+
+    /// A writer whose data has all arrived has nothing to retransmit, so only its zero-window probe
+    /// provokes the RST of a peer that has lost the connection.
+    pub(crate) fn probe_window(&mut self, id: SocketId, generation: u32, queue: &mut Queue) {
+        if self.connections.socket(id).generation != generation {
+            return;
+        }
+        let is_delivered = self.can_deliver(id);
+        let (socket, peer) = self.connections.ends(id);
+        socket.is_probing = socket.is_connected() && peer.buffered_bytes > 0;
+        if !socket.is_probing {
+            return;
+        }
+        if is_delivered && peer.state == TcpState::Closed {
+            self.send_reset(id ^ 1, 0, queue);
+        }
+        let probe = QueuedEvent::WindowProbe { socket: id, generation };
+        queue.push(queue.now() + WINDOW_PROBE_MICROS, probe);
+    }
+
+    /// Lets the peer of a socket send `len` more bytes.
+    #[inline]
+    fn open_window(&mut self, id: SocketId, len: usize, cause: Cause, queue: &mut Queue) {
+        let (socket, peer) = self.connections.ends(id);
         peer.queued_bytes = peer.queued_bytes.saturating_sub(len);
         if peer.was_full && peer.queued_bytes <= SEND_BUFFER_LIMIT / 2 {
             peer.was_full = false;
@@ -975,7 +1025,6 @@ impl Tcp {
             let generation = peer.generation;
             queue.push(at, QueuedEvent::Drained { socket: id ^ 1, generation, cause });
         }
-        Some(())
     }
 
     /// Records that the machine was notified of the connection closing. Returns `None` if the

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use machine::{Conn, Context, Duration, Input, Instant, JvmFault, Machine, WallTime};
 
+use crate::disk::RevertedFile;
 use crate::event_queue::NodeInput;
 use crate::node::Node;
 use crate::node_context::NodeContext;
@@ -517,6 +518,12 @@ impl<M: Machine> World<M> {
     /// A node's wall clock.
     pub fn wall_time_of(&self, node: NodeId) -> WallTime {
         self.node(node).clock.wall_time(self.now().as_micros())
+    }
+
+    /// Returns what power losses have changed on a node's disks, and forgets it.
+    pub fn take_reverted_files(&mut self, node: NodeId) -> Vec<RevertedFile> {
+        let disks = self.state.nodes[node.0 as usize].disks.all_mut();
+        disks.flat_map(|disk| std::mem::take(&mut disk.reverted)).collect()
     }
 
     /// A file's bytes as its machine would read them now.

@@ -119,6 +119,10 @@ impl WorldState {
             QueuedEvent::ConnectFailed { socket, generation, reason } => {
                 tcp.connect_failed(socket, generation, reason)
             }
+            QueuedEvent::WindowProbe { socket, generation } => {
+                tcp.probe_window(socket, generation, queue);
+                None
+            }
             QueuedEvent::Drained { socket, generation, cause } => {
                 tcp.window_opened(socket, generation, cause, queue)
             }

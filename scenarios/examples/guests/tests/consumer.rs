@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use rehearsal::guest::kafka::{Consumer, KafkaError, Producer};
-use rehearsal::guest::{now, reached, shared};
+use rehearsal::guest::{Shared, now, reached};
 use rehearsal::{Scenario, build::*};
 use tokio::time::sleep;
 
@@ -13,6 +13,8 @@ struct Database {
     orders: BTreeSet<String>,
     invoices: BTreeSet<String>,
 }
+
+const DATABASE: Shared<Database> = Shared::new("database");
 
 async fn billing(commits_first: bool) -> Result<(), KafkaError> {
     let properties = [
@@ -42,7 +44,7 @@ async fn billing(commits_first: bool) -> Result<(), KafkaError> {
 
 async fn store_invoice(order: String) {
     sleep(millis(200)).await;
-    if !shared(|database: &mut Database| database.invoices.insert(order)) {
+    if !DATABASE.with(|database| database.invoices.insert(order)) {
         reached("an order is delivered twice");
     }
 }
@@ -52,7 +54,7 @@ async fn shop() -> Result<(), KafkaError> {
     for number in (1..).take_while(|_| now() < secs(60)) {
         let order = format!("order-{number}");
         if producer.send(None, order.as_bytes()).await.is_ok() {
-            shared(|database: &mut Database| database.orders.insert(order));
+            DATABASE.with(|database| database.orders.insert(order));
         }
         sleep(millis(500)).await;
     }
@@ -73,7 +75,7 @@ fn scenario(commits_first: bool) -> Scenario {
         .guest_server("billing-1", move || billing(commits_first))
         .guest_server("billing-2", move || billing(commits_first))
         .guest_client("shop", shop)
-        .final_check(|| shared(every_order_has_an_invoice))
+        .final_check(|| DATABASE.with(every_order_has_an_invoice))
         .expect(sometimes("an order is delivered twice"))
         .build()
         .expect("the scenario is valid")
@@ -83,7 +85,7 @@ fn scenario(commits_first: bool) -> Scenario {
 #[test]
 fn the_buggy_consumer_loses_an_order() {
     let failure = scenario(true).seeds(1..=200).holds().expect_err("it commits too early");
-    println!("{failure}");
+    println!("{failure:#}");
     assert!(failure.to_string().contains("no invoice"));
     assert!(matches!(failure.shrunk_steps(), Some(1..=5)));
 }

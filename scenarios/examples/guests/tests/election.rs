@@ -2,7 +2,7 @@
 //! only the storage can stop it, by rejecting its fencing token.
 
 use rehearsal::guest::zookeeper::{CreateMode, SessionState, ZooKeeper, ZooKeeperError, Zxid};
-use rehearsal::guest::{always, reached, shared};
+use rehearsal::guest::{Shared, always, reached};
 use rehearsal::{Scenario, build::*};
 use tokio::time::sleep;
 
@@ -13,10 +13,12 @@ struct Storage {
     highest_token: Option<Zxid>,
 }
 
+const STORAGE: Shared<Storage> = Shared::new("storage");
+
 /// Sends a request to the storage, which rejects it if it has seen a higher token.
 async fn request<R>(token: Option<Zxid>, access: impl FnOnce(&mut u64) -> R) -> Option<R> {
     sleep(millis(100)).await;
-    shared(|storage: &mut Storage| {
+    STORAGE.with(|storage| {
         if token < storage.highest_token {
             reached("an old leader is fenced");
             return None;
@@ -66,7 +68,7 @@ fn scenario(sends_token: bool) -> Scenario {
         .cluster(cluster().zookeepers(3))
         .guest_server("worker-1", move || candidate(sends_token))
         .guest_server("worker-2", move || candidate(sends_token))
-        .final_check(|| shared(|storage: &mut Storage| assert!(storage.counter > 0)))
+        .final_check(|| STORAGE.with(|storage| assert!(storage.counter > 0)))
         .expect(sometimes("an old leader is fenced"))
         .expect(known_issue("epoch-rename-undone"))
         .build()
@@ -77,7 +79,7 @@ fn scenario(sends_token: bool) -> Scenario {
 #[test]
 fn the_buggy_leader_overwrites_its_successor() {
     let failure = scenario(false).seeds(1..=200).holds().expect_err("it sends no token");
-    println!("{failure}");
+    println!("{failure:#}");
     assert!(failure.to_string().contains("no increment is overwritten"));
     assert!(matches!(failure.shrunk_steps(), Some(1..=5)));
 }

@@ -7,10 +7,18 @@ const BILLING: &str = env!("CARGO_BIN_EXE_billing");
 fn search(command: Vec<&str>) -> Result<Search, ScenarioFailure> {
     let orders = topic("orders").partitions(3).replication_factor(3);
     let invoices = topic("invoices").partitions(3).replication_factor(3);
+    let billing = application("billing").command(command).input("orders").output("invoices");
     Scenario::builder("billing")
         .duration(secs(12))
         .cluster(cluster().controllers(1).brokers(3).topic(orders).topic(invoices))
-        .application(application("billing").command(command).input("orders").output("invoices"))
+        .application(billing.check(|orders, invoices| {
+            for order in orders {
+                if !invoices.iter().any(|invoice| invoice["value"] == order["value"]) {
+                    return Err(format!("order {} has no invoice", order["id"]));
+                }
+            }
+            Ok(())
+        }))
         .build()?
         .search()
 }
@@ -22,5 +30,9 @@ fn the_fixed_service_loses_no_invoice() {
 
 #[test]
 fn the_search_finds_the_bug() {
-    assert!(search(vec![BILLING]).is_err_and(|failure| failure.is_broken()));
+    let failure = search(vec![BILLING]).map(drop).expect_err("delivery errors are ignored");
+    assert!(failure.is_broken(), "{failure}");
+    for part in ["has no invoice", "Scenario: ", "Replay: "] {
+        assert!(failure.to_string().contains(part), "{failure}");
+    }
 }

@@ -1,14 +1,14 @@
 //! The test of each stage: its servers, its faults, and the clients that call your code.
 
 use std::fmt::{self, Display};
-use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rehearsal::Scenario;
 use rehearsal::build::ChaosFault::{Isolate, Pause, PowerLoss};
 use rehearsal::build::{RandomFaults, millis, random_faults};
 use rehearsal::guest::rand::{Rng, random, thread_rng};
-use rehearsal::guest::{now, shared};
+use rehearsal::guest::{Shared, now};
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 use tracing::info;
@@ -26,6 +26,9 @@ const DURATION: Duration = Duration::from_secs(16);
 const FAULTS_END: Duration = Duration::from_secs(DURATION.as_secs() / 2);
 /// How long an operation may take while a majority of the servers is available.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(2);
+
+const HISTORY: Shared<History> = Shared::new("history");
+const TURNS: Shared<Arc<Mutex<()>>> = Shared::new("turns");
 
 /// An `async fn(&Client, Value)`.
 pub trait WriteFn: AsyncFn(&Client, Value) + Copy + Send + Sync + 'static {}
@@ -109,7 +112,7 @@ impl Stage {
         read: impl ReadFn,
     ) -> Result<(), WrongRead> {
         let client = Client::new(id, self.server_names());
-        let turns = shared(|turns: &mut Rc<Mutex<()>>| turns.clone());
+        let turns = TURNS.with(|turns| turns.clone());
         while now() < FAULTS_END {
             let _turn = if self.takes_turns { Some(turns.lock().await) } else { None };
             sleep(millis(thread_rng().gen_range(2..150))).await;
@@ -123,11 +126,11 @@ impl Stage {
     }
 
     async fn test_write(self, client: &Client, write: impl WriteFn) {
-        let value = shared(|history: &mut History| history.start_write(client.id(), now()));
+        let value = HISTORY.with(|history| history.start_write(client.id(), now()));
         info!("calls write({value})");
         self.in_time("write", write(client, value)).await;
         info!("write({value}) returns");
-        shared(|history: &mut History| history.end_write(value, now()));
+        HISTORY.with(|history| history.end_write(value, now()));
     }
 
     /// Checks the history after every read, so that a failed run ends at the wrong read.
@@ -141,8 +144,7 @@ impl Stage {
         }
         let access = Access::Read(value);
         let operation = Operation { client: client.id(), access, start, end: Some(now()) };
-        shared(|history: &mut History| history.add_read(operation))
-            .map_err(WrongRead::NotLinearizable)
+        HISTORY.with(|history| history.add_read(operation)).map_err(WrongRead::NotLinearizable)
     }
 
     async fn in_time<T>(self, name: &str, operation: impl Future<Output = T>) -> T {

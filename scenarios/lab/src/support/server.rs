@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::time::Duration;
 
 use rehearsal::guest::fs::File;
 use rehearsal::guest::net::{TcpListener, TcpStream};
-use rehearsal::guest::{name, shared};
+use rehearsal::guest::{Shared, name};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::message::{Entry, Message, PORT};
@@ -26,13 +25,11 @@ pub trait Server: Sized + 'static {
 
 /// Waits until a file's contents, or the names in a directory, are on the disk (fsync).
 pub async fn sync(path: &str) -> io::Result<()> {
-    // The simulated disk is so fast that a power loss would rarely interrupt a sync.
-    tokio::time::sleep(Duration::from_millis(15)).await;
     File::open(path).await?.sync_all().await
 }
 
 /// The entry that each server had when it last acknowledged a `put`.
-type Acknowledged = BTreeMap<String, Entry>;
+const ACKNOWLEDGED: Shared<BTreeMap<String, Entry>> = Shared::new("acknowledged");
 
 pub(super) async fn serve<S: Server>() -> io::Result<()> {
     let started = S::start().await;
@@ -52,7 +49,7 @@ pub(super) async fn serve<S: Server>() -> io::Result<()> {
             Message::Get => Message::Has(server.get()),
             Message::Put(entry) => {
                 server.put(entry).await?;
-                shared(|entries: &mut Acknowledged| entries.insert(name(), server.get()));
+                ACKNOWLEDGED.with(|entries| entries.insert(name(), server.get()));
                 Message::Ack
             }
             Message::Has(_) | Message::Ack => continue,
@@ -70,7 +67,7 @@ async fn queue_request(mut stream: TcpStream, queue: UnboundedSender<(Message, T
 }
 
 fn check_recovery(recovered: Entry) -> io::Result<()> {
-    let Some(before) = shared(|entries: &mut Acknowledged| entries.get(&name()).copied()) else {
+    let Some(before) = ACKNOWLEDGED.with(|entries| entries.get(&name()).copied()) else {
         return Ok(());
     };
     // The power may have failed between storing a newer entry and acknowledging it.

@@ -123,12 +123,13 @@ impl File {
     }
 
     /// Simulates a power loss. A prefix of the changes survives, and the last surviving change may
-    /// be torn if it is an append.
-    pub(super) fn power_loss(&mut self, torn_tail: bool, damage: &mut Rng) {
+    /// be torn if it is an append. Returns whether a change was lost or damaged.
+    pub(super) fn power_loss(&mut self, torn_tail: bool, damage: &mut Rng) -> bool {
         if self.undo.is_empty() {
-            return;
+            return false;
         }
         let kept = damage.between(0, self.undo.len() as u64) as usize;
+        let mut is_changed = kept < self.undo.len();
         while self.undo.len() > kept {
             let undo = self.undo.pop_back().expect("the undo log is longer than the kept prefix");
             self.revert(undo.change);
@@ -136,9 +137,10 @@ impl File {
         if let Some(Undo { change: Change::Appended { from }, .. }) = self.undo.back()
             && torn_tail
         {
-            self.tear(*from, damage);
+            is_changed |= self.tear(*from, damage);
         }
         self.undo.clear();
+        is_changed
     }
 
     fn revert(&mut self, change: Change) {
@@ -153,12 +155,12 @@ impl File {
     }
 
     /// Simulates a torn write for the append at `from`: the appended data is truncated, gets a
-    /// zero-filled hole, or stays intact.
-    fn tear(&mut self, from: usize, damage: &mut Rng) {
+    /// zero-filled hole, or stays intact. Returns whether it was damaged.
+    fn tear(&mut self, from: usize, damage: &mut Rng) -> bool {
         let from = from as u64;
         let end = self.bytes.len() as u64;
         if from == end {
-            return;
+            return false;
         }
         match damage.below(3) {
             0 => self.bytes.truncate(damage.between(from, end - 1) as usize),
@@ -167,7 +169,8 @@ impl File {
                 let stop = damage.between(start + 1, end);
                 self.bytes.write(start as usize, &vec![0; (stop - start) as usize]);
             }
-            _ => {}
+            _ => return false,
         }
+        true
     }
 }

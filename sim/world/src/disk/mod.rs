@@ -97,6 +97,21 @@ pub(crate) struct SimDisk {
     last_ticket: u64,
     /// The current process's calls that returned `WouldBlock`, and the steps that made them.
     blocked: Vec<(Ticket, Cause)>,
+    /// The files that power losses have changed, until an observer takes them.
+    pub(crate) reverted: Vec<RevertedFile>,
+}
+
+/// A path whose contents a power loss has changed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RevertedFile {
+    /// The time of the power loss.
+    pub at: machine::Instant,
+    /// The absolute path.
+    pub path: String,
+    /// The length in bytes before the power loss; `None` if there was no such file.
+    pub len_before: Option<u64>,
+    /// The length afterwards.
+    pub len_after: Option<u64>,
 }
 
 /// The cached result of the last read. A partition's followers and consumers read the same records
@@ -163,6 +178,7 @@ impl SimDisk {
             incarnation: 0,
             last_ticket: 0,
             blocked: Vec::new(),
+            reverted: Vec::new(),
         }
     }
 
@@ -703,21 +719,43 @@ impl SimDisk {
     pub(crate) fn power_loss(&mut self, now_micros: u64) {
         self.forget_last_read();
         self.write_back(now_micros);
+        let before = self.listing();
         let pending = self.directory.pending_len() as u64;
         let kept =
             if self.lose_renames || pending == 0 { 0 } else { self.damage_rng.between(0, pending) };
         self.directory.power_loss(kept as usize);
         let named = self.directory.linked_files();
         self.files.retain(|id, _| named.contains(id));
-        for file in self.files.values_mut() {
+        let mut changed = BTreeSet::new();
+        for (id, file) in self.files.iter_mut() {
             file.commit(self.written_back);
-            file.power_loss(self.torn_tail, &mut self.damage_rng);
+            if file.power_loss(self.torn_tail, &mut self.damage_rng) {
+                changed.insert(*id);
+            }
         }
+
+        let after = self.listing();
+        let paths = BTreeSet::from_iter(before.keys().chain(after.keys()));
+        let reverted = paths.into_iter().filter_map(|path| {
+            let (was, now) = (before.get(path), after.get(path));
+            let is_changed = was != now || now.is_some_and(|(id, _)| changed.contains(id));
+            let [len_before, len_after] = [was, now].map(|file| file.map(|(_, len)| *len));
+            let at = machine::Instant::from_micros(now_micros);
+            is_changed.then(|| RevertedFile { at, path: path.clone(), len_before, len_after })
+        });
+        self.reverted.extend(reverted);
+
         self.space.used = self.files.values().map(|file| file.occupied()).sum();
         self.uncached = self.files.keys().copied().collect();
         self.sync_requests.clear();
         self.blocked.clear();
         self.write_back.clear();
+    }
+
+    /// The file at each path, and its length.
+    fn listing(&self) -> BTreeMap<String, (FileId, u64)> {
+        let files = self.directory.files();
+        files.map(|(path, id)| (path.to_owned(), (id, self.files[&id].len()))).collect()
     }
 
     pub(crate) fn wipe(&mut self) {

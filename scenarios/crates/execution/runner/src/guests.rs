@@ -5,10 +5,13 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use cluster::{Broker, Cluster};
-use machine::{Instant, SortedSet};
+use machine::{Duration, Instant, SortedSet};
 use report::run::InconclusiveKind;
-use scenario::plan::{Plan, PlannedStep};
-use world::guests::{GuestExecutor, GuestPrograms, GuestRun, GuestSetup};
+use scenario::action::{ActionKind, DiskAction};
+use scenario::plan::{Plan, PlannedStep, Trigger};
+use world::guests::{
+    AwaitedPoint, GuestExecutor, GuestPrograms, GuestRun, GuestSetup, Subscription,
+};
 use world::{DiskFault, Fault, NodeId};
 
 use crate::deploy::Deployment;
@@ -34,11 +37,18 @@ impl UserCode for Guests {
             kafka_version: deployment.release.to_string(),
             workload_groups: groups.map(str::to_owned).collect(),
             has_log,
+            awaited_points: plan
+                .steps
+                .iter()
+                .filter_map(|step| awaited_point(step, plan))
+                .collect(),
         });
         Some(Rc::new(RunningGuests {
             nodes: deployment.guests.clone(),
             executor: Cell::new(Some(executor)),
             faults: RefCell::default(),
+            declared_topics: cluster.topics.iter().map(|topic| topic.name.to_string()).collect(),
+            subscriptions: RefCell::default(),
         }))
     }
 
@@ -47,12 +57,32 @@ impl UserCode for Guests {
     }
 }
 
+fn awaited_point(step: &PlannedStep, plan: &Plan) -> Option<AwaitedPoint> {
+    let Trigger::OnPoint { name, from, to, after } = &step.trigger else { return None };
+    // Only a step that names one guest is certain to hit it.
+    let is_executed = !plan.left_out.contains(&step.id);
+    let target = |is_kind: bool| (is_kind && is_executed).then(|| step.action.targets.to_string());
+    let kind = &step.action.kind;
+    let is_crash = matches!(kind, ActionKind::Kill | ActionKind::PowerLoss);
+    let is_disk_error =
+        matches!(kind, ActionKind::Disk(DiskAction::FailWrites | DiskAction::FailSyncs));
+    Some(AwaitedPoint {
+        name: name.clone(),
+        times: *from..*to,
+        crashes: target(is_crash && *after == Duration::ZERO),
+        fails_disk_of: target(is_disk_error),
+    })
+}
+
 struct RunningGuests {
     nodes: Vec<NodeId>,
     /// `None` while the executor is in control, and after the run.
     executor: Cell<Option<Box<dyn GuestExecutor>>>,
     /// After the run, only the faults that the guests could not notice.
     faults: RefCell<GuestFaults>,
+    declared_topics: Vec<String>,
+    /// Set at the end of a complete run.
+    subscriptions: RefCell<Vec<Subscription>>,
 }
 
 /// The faults that guests would not notice if they used the standard library's clock or files.
@@ -103,6 +133,7 @@ impl UserCodeRun for RunningGuests {
             return;
         };
         executor.finish(run);
+        self.subscriptions.replace(executor.subscriptions());
         let mut faults = self.faults.borrow_mut();
         faults.has_disk_fault = faults.has_disk_fault && !executor.has_used_disk();
         faults.skewed_clocks.retain(|&node| !executor.has_read_wall_clock(node));
@@ -123,6 +154,19 @@ impl UserCodeRun for RunningGuests {
                 world.name_of(node)
             );
             inconclusive.push(InconclusiveKind::NotSimulated.with(message));
+        }
+        for Subscription { guest, topic } in self.subscriptions.borrow().iter() {
+            // A consumer's request for metadata may have created the topic.
+            let partitions = end.deployment.history.kafka.partitions.iter();
+            let mut own = partitions.filter(|partition| *partition.name.topic == **topic);
+            let has_records = own.any(|partition| partition.committed.end().0 > 0);
+            if !has_records && !self.declared_topics.contains(topic) {
+                let message = format!(
+                    "{guest} consumed `{topic}`, which the cluster does not declare and which got \
+                     no record; correct the name, or add the topic to the cluster"
+                );
+                inconclusive.push(InconclusiveKind::GuestNotRun.with(message));
+            }
         }
         UserCodeResults { inconclusive, ..UserCodeResults::default() }
     }

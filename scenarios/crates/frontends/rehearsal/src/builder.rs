@@ -92,8 +92,8 @@ impl Builder {
         self.guest(name, Role::Client, main)
     }
 
-    /// Calls `check` at the end of each run, to examine what the guests have recorded with
-    /// [`shared`](crate::guest::shared). The run fails if it panics or returns an error.
+    /// Calls `check` at the end of each run, to examine what the guests have recorded in a
+    /// [`Shared`](crate::guest::Shared). The run fails if it panics or returns an error.
     #[track_caller]
     pub fn final_check<R: GuestResult>(
         mut self,

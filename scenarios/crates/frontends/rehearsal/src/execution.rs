@@ -6,6 +6,7 @@ use std::time::Duration;
 use report::batch::Batch;
 use report::run::{Run, Verdict};
 use runner::on_new_thread;
+use scenario::step::StepTime;
 
 use crate::failure::or_panic;
 use crate::guest_code::Journal;
@@ -28,10 +29,7 @@ impl Scenario {
     /// too little, or the reason why nothing could be run.
     #[track_caller]
     pub fn holds(&self) -> Result<PassedRuns, ScenarioFailure> {
-        self.for_each_seed(&|case| match case.run() {
-            run if run.verdict.is_pass() => Ok(run),
-            run => Err(ScenarioFailure::of_run(case, run)),
-        })
+        self.for_each_seed(&run_to_pass)
     }
 
     /// Like [`Self::holds`], but panics with the failure.
@@ -49,9 +47,10 @@ impl Scenario {
     #[track_caller]
     pub fn run_unchecked(&self) -> Result<Vec<Run>, ScenarioError> {
         let cluster = self.cluster()?;
+        let calls = self.calls(&cluster)?;
         let mut runs = Vec::new();
         for seed in seeds_to_run(&self.seeds)? {
-            let case = self.test_case(&cluster, seed)?;
+            let case = self.test_case(&cluster, &calls, seed)?;
             runs.push(on_new_thread(|| case.run()));
         }
         Ok(runs)
@@ -69,7 +68,7 @@ impl Scenario {
         if seed != last {
             warn(&format!("`start` runs only seed {seed} of {SEEDS_VARIABLE}; `drive` runs all"));
         }
-        let case = self.test_case(&self.cluster()?, seed)?;
+        let case = self.test_case(&self.cluster()?, &[], seed)?;
         let unsupported = if case.has_guests() {
             "guests, which need a thread of their own"
         } else if self.seeds.start() != self.seeds.end() {
@@ -83,8 +82,8 @@ impl Scenario {
         Err(ScenarioError::in_setup(message).with_help("use `drive(|sim| …)`").at_caller())
     }
 
-    /// Calls `test` with a new [`Sim`] for every seed, and finishes each run. `test` can call
-    /// `guest::shared`. With guests, it is called twice for some seeds.
+    /// Calls `test` with a new [`Sim`] for every seed, and finishes each run. `test` can use
+    /// a `guest::Shared`. With guests, it is called twice for some seeds.
     ///
     /// # Panics
     /// If `test` returns an error, and otherwise like [`Self::assert_holds`].
@@ -108,15 +107,16 @@ impl Scenario {
         let seeds = seeds_to_run(&self.seeds)?;
         let is_replay =
             seeds.start() == seeds.end() && (is_replay() || self.scenario.seed.is_some());
+        let calls = self.calls(&cluster)?;
         let mut batch = Batch::new(is_replay);
         let mut runs = Vec::new();
         let mut unfaulted = 0;
         for seed in seeds {
-            let case = self.test_case(&cluster, seed)?;
+            let case = self.test_case(&cluster, &calls, seed)?;
             let is_sampled = runs.len() < REPEATED_SEEDS || runs.len() % REPEAT_INTERVAL == 0;
             let (result, finished_at) = on_new_thread(|| {
                 let result = if case.has_guests() && is_sampled {
-                    twice(&case, execute)
+                    twice(&case, execute).map(|(run, _)| run)
                 } else {
                     execute(&case)
                 };
@@ -128,6 +128,13 @@ impl Scenario {
             }
             run.difference_from_saved().into_iter().for_each(warn);
             batch.add_run(&run);
+            for point in self.unreached_points(&run) {
+                let message = format!(
+                    "The saved fault waits for `{point}`, which the code no longer reaches. Change \
+                     its `on`, or test with `search` instead."
+                );
+                batch.add_result_of_all_runs("replay", Verdict::Inconclusive, message);
+            }
             runs.push(run);
         }
 
@@ -144,13 +151,23 @@ impl Scenario {
         if batch.verdict().is_pass() {
             Ok(PassedRuns(runs))
         } else {
-            Err(failure_of_all_runs(&batch))
+            Err(failure_of_all_runs(&batch, self.unreached_points(&runs[0]).next()))
         }
+    }
+
+    /// The points for which the steps of a regression test have waited in vain.
+    fn unreached_points<'s>(&'s self, run: &'s Run) -> impl Iterator<Item = &'s String> {
+        let steps = self.scenario.steps.iter().filter(|_| self.is_regression_test);
+        let points = steps.filter_map(|step| match &step.when {
+            StepTime::CoveragePoint { name, .. } => Some(&name.value),
+            _ => None,
+        });
+        points.filter(|point| !run.coverage_points.contains(point))
     }
 }
 
 /// The failure of a batch whose runs have all passed.
-fn failure_of_all_runs(batch: &Batch) -> ScenarioFailure {
+fn failure_of_all_runs(batch: &Batch, awaited: Option<&String>) -> ScenarioFailure {
     let scenario = &batch.scenarios()[0];
     let (first, last) = scenario.seeds;
     let (kind, help) = match scenario.unreached_points().next() {
@@ -158,6 +175,9 @@ fn failure_of_all_runs(batch: &Batch) -> ScenarioFailure {
             FailureKind::PointNotReached(point.to_owned()),
             format!("Try more seeds ({SEEDS_VARIABLE}=1..500), or fix the scenario."),
         ),
+        None if let Some(point) = awaited => {
+            (FailureKind::PointNotReached(point.clone()), String::new())
+        }
         None => (
             FailureKind::WorkloadNotFaulted,
             "Random faults occur in the first half of the `duration`, so keep a client busy for \
@@ -172,8 +192,19 @@ fn failure_of_all_runs(batch: &Batch) -> ScenarioFailure {
     ScenarioFailure::new(kind, text + &help + "\n")
 }
 
+fn run_to_pass(case: &TestCase) -> Result<Run, ScenarioFailure> {
+    let run = case.run();
+    if run.verdict.is_pass() { Ok(run) } else { Err(ScenarioFailure::of_run(case, run)) }
+}
+
+/// Runs a case with guests, and fails unless it passes and repeats.
+#[cfg(feature = "guests")]
+pub(crate) fn run_checked(case: &TestCase) -> Result<(Run, Journal), ScenarioFailure> {
+    on_new_thread(|| twice(case, &run_to_pass))
+}
+
 /// Executes a case on this thread and on a new one, and fails unless the runs are the same.
-fn twice(case: &TestCase, execute: Execute<'_>) -> Result<Run, ScenarioFailure> {
+fn twice(case: &TestCase, execute: Execute<'_>) -> Result<(Run, Journal), ScenarioFailure> {
     let (first, once) = Journal::record(|| execute(case));
     let first = first?;
     let (second, again) = on_new_thread(|| Journal::record(|| execute(&case.without_log())));
@@ -181,7 +212,7 @@ fn twice(case: &TestCase, execute: Execute<'_>) -> Result<Run, ScenarioFailure> 
     let second_run = second.as_ref().map_or_else(ScenarioFailure::run, Some).unwrap_or(&first);
     match divergence((&first, &once), (second_run, &again)) {
         Some(text) => Err(ScenarioFailure::not_repeated(case, first, &text)),
-        None => second,
+        None => second.map(|run| (run, again)),
     }
 }
 

@@ -1,25 +1,31 @@
 //! Writes the message for a run that did not pass. This replays, shrinks and diagnoses the run, and
 //! saves its scenario and its HTML report.
 
+use std::collections::BTreeSet;
 use std::ops::{ControlFlow, RangeInclusive};
 use std::path::PathBuf;
+use std::time::Duration;
 
 use explore::diagnosis::diagnose;
 use explore::shrink::{Preserve, ShrinkProgress, ShrunkScenario, shrink_on};
+use machine::Instant;
 use render::{html, text};
+use report::diagnosis::Cause;
 use report::replay::Build;
-use report::run::{Run, Verdict, Violation};
+use report::run::{ExecutedStep, Run, Verdict, Violation};
 use report::style::{Style, format_seconds, pluralize};
 use runner::on_new_thread;
 use scenario::record;
 
 use crate::guest_code::Journal;
-use crate::test_case::{TestCase, divergence, test_name};
+use crate::test_case::{TestCase, divergence};
 
 /// The events that shrinking may simulate. A time limit would make its result depend on the CPU.
 const SHRINK_EVENTS_MAX: u64 = 2_000_000;
 /// The bounds on the number of runs for shrinking, whatever their size.
 const SHRINK_RUNS: RangeInclusive<u64> = 30..=150;
+/// How many actions of a guest are shown before a fault.
+const LAST_ACTIONS: usize = 6;
 
 /// The message of a failure, and the size of the shrunk scenario if there is one.
 pub(crate) struct Explanation {
@@ -29,7 +35,7 @@ pub(crate) struct Explanation {
 
 pub(crate) fn explain(case: &TestCase, run: &Run) -> Explanation {
     // The simulations need the stack of such a thread.
-    let mut explanation = on_new_thread(|| investigate(&case.without_log(), run));
+    let mut explanation = on_new_thread(|| investigate(case, run));
     explanation.text += &footer(case);
     explanation
 }
@@ -81,7 +87,7 @@ fn investigate(case: &TestCase, run: &Run) -> Explanation {
 
     let mut text = report(&shown);
     if shown.guest_failure().is_some() {
-        text += &last_actions(&shown_case);
+        text += &last_actions(&shown_case, &shown);
         shown_case.add_last_traffic(&mut shown);
     }
     if !case.is_chaos && shown.fingerprint != run.fingerprint {
@@ -89,25 +95,59 @@ fn investigate(case: &TestCase, run: &Run) -> Explanation {
         text +=
             &format!("This report is of a re-run of the test's steps. The test ended at {at}.\n");
     }
-    text += &format!("Scenario: {}{remark}\n", save(case, "toml", &record::saved_text(&saved)));
-    if let Some(page) = html::page(&shown) {
-        text += &format!("Report:   {}\n", save(case, "html", &page));
-    }
+    text += &saved_files(case, &record::saved_text(&saved), &remark, &shown);
     Explanation { text, shrunk_steps }
 }
 
-fn report(run: &Run) -> String {
+/// Saves the scenario of a failure and the report of its run, and returns the lines that name them.
+pub(crate) fn saved_files(case: &TestCase, scenario: &str, remark: &str, run: &Run) -> String {
+    let mut text = format!("Scenario: {}{remark}\n", save(case, "toml", scenario));
+    if let Some(page) = html::page(run) {
+        text += &format!("Report:   {}\n", save(case, "html", &page));
+    }
+    text
+}
+
+pub(crate) fn report(run: &Run) -> String {
     text::failure(run, &Style::default()) + "\n"
 }
 
-/// Shows where each guest was, which is the only clue to a hang in code that does not log.
-fn last_actions(case: &TestCase) -> String {
+/// Shows what the guests were doing when a fault that matters hit them. Without such a fault, it
+/// shows where each guest was at the end, which is the only clue to a hang.
+fn last_actions(case: &TestCase, run: &Run) -> String {
     let (_, journal) = on_new_thread(|| Journal::record(|| case.run()));
-    let actions = journal.last_actions();
-    if actions.is_empty() {
-        return String::new();
+    let instant = |time: Duration| Instant::from_micros(time.as_micros() as u64);
+    let section = |title: String, lines: Vec<String>| {
+        if lines.is_empty() {
+            String::new()
+        } else {
+            format!("{title}\n  {}\n\n", lines.join("\n  "))
+        }
+    };
+
+    let mut text = String::new();
+    for step in causing_steps(run) {
+        for guest in &step.nodes {
+            let lines = journal.last_actions(guest, instant(step.at), LAST_ACTIONS);
+            text += &section(format!("Last calls of {guest} before step `{}`", step.id), lines);
+        }
     }
-    format!("Last action of each guest\n  {}\n\n", actions.join("\n  "))
+    if text.is_empty() {
+        let guests = case.scenario.guests.iter();
+        let lines = guests.flat_map(|guest| journal.last_actions(guest, instant(run.end()), 2));
+        text = section("Last calls of each guest".to_owned(), lines.collect());
+    }
+    text
+}
+
+/// The faults without which the run does not fail, ordered by time. These do not include repairs.
+fn causing_steps(run: &Run) -> Vec<&ExecutedStep> {
+    let indices = run.diagnoses.iter().flat_map(|diagnosis| match &diagnosis.cause {
+        Cause::Steps(steps) => steps.iter().map(|step| step.step).collect(),
+        Cause::Together(steps) => steps.clone(),
+        _ => Vec::new(),
+    });
+    BTreeSet::from_iter(indices).into_iter().map(|index| &run.steps[index]).collect()
 }
 
 /// Runs the case again with a recording, or says why that does not show the same failure.
@@ -153,7 +193,7 @@ fn shrink(case: &TestCase, run: &Run) -> Option<(TestCase, usize)> {
 /// Writes a file, and returns its path or the reason why it could not be written.
 fn save(case: &TestCase, extension: &str, contents: &str) -> String {
     // Tests run in parallel, and may share a scenario.
-    let test = test_name().unwrap_or_default().replace("::", "-");
+    let test = case.test.as_deref().unwrap_or_default().replace("::", "-");
     let directory = output_directory().join(test.replace(['/', '\\', '.'], "-"));
     let path = directory.join(format!("{}-{}.{extension}", case.scenario.name, case.seed));
     match std::fs::create_dir_all(&directory).and_then(|()| std::fs::write(&path, contents)) {

@@ -31,7 +31,8 @@
 //!
 //! | Feature | Purpose |
 //! |---|---|
-//! | `guests` | runs your async code as nodes |
+//! | `guests` | runs your async code as nodes, and adds `Scenario::search` |
+//! | `axum`, `hyper`, `tonic` | enable `guests`, and let that library use the simulated sockets |
 //! | `application` | runs your unmodified program as a node, and adds `Scenario::search` |
 //! | `import` | reads the cluster from Compose, properties or Kubernetes files |
 //! | `proptest` | adds `strategies`, which generate clusters and faults |
@@ -56,7 +57,11 @@ mod failure;
 pub mod guest;
 #[cfg_attr(not(feature = "guests"), path = "no_guest_code.rs")]
 mod guest_code;
+#[cfg(feature = "guests")]
+mod guest_search;
 mod runnable_scenario;
+#[cfg(any(feature = "application", feature = "guests"))]
+mod search;
 mod seeds;
 mod sim;
 #[cfg(feature = "proptest")]
@@ -92,7 +97,7 @@ pub mod build {
 /// The types that make up a [`Run`].
 pub mod results {
     #[doc(inline)]
-    #[cfg(feature = "application")]
+    #[cfg(any(feature = "application", feature = "guests"))]
     pub use render::search::{PointOutcome, Search, TriedPoint};
     pub use report::activity::{Activity, Occurrence, Operation, RequestSite, Site};
     #[doc(inline)]

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use machine::Instant;
 use runner::Engine;
 
 #[derive(Clone, Debug, Default)]
@@ -32,11 +33,11 @@ impl Journal {
         (run(), Self)
     }
 
-    pub fn last_actions(&self) -> Vec<&str> {
+    pub fn last_actions(&self, _guest: &str, _until: Instant, _count: usize) -> Vec<String> {
         Vec::new()
     }
 
-    pub fn first_difference(&self, _: &Self) -> Option<[&str; 2]> {
+    pub fn first_difference(&self, _: &Self) -> Option<[String; 2]> {
         None
     }
 }

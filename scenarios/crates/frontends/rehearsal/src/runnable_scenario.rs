@@ -11,10 +11,11 @@ use logging::Logger;
 use runner::Engine;
 use scenario::selector::Selector;
 use scenario::{ScenarioNames, move_to_variant};
+use world::guests::CallPoint;
 
 use crate::build::{Builder, RandomFaults};
 use crate::guest_code::GuestCode;
-use crate::test_case::{TestCase, warn};
+use crate::test_case::{TestCase, test_name, warn};
 use crate::{ScenarioError, TargetCluster};
 
 /// A runnable scenario, loaded from a file, parsed from a string or built in Rust.
@@ -42,7 +43,9 @@ pub struct Scenario {
     path: Option<PathBuf>,
     pub(crate) target: TargetCluster,
     pub(crate) seeds: RangeInclusive<u64>,
-    is_chaos: bool,
+    pub(crate) is_chaos: bool,
+    /// Whether this is the result of `replay`.
+    pub(crate) is_regression_test: bool,
     /// Whether `chaos_with` has replaced the `[chaos]` table.
     has_own_chaos: bool,
     /// Whether the commands of a scenario file may run.
@@ -110,6 +113,7 @@ impl Scenario {
             target: TargetCluster::FromScenario,
             seeds: scenario.seed.map_or(1..=1, |seed| seed..=seed),
             is_chaos: false,
+            is_regression_test: false,
             has_own_chaos: false,
             allows_commands: false,
             import_options: ImportOptions::default(),
@@ -203,7 +207,8 @@ impl Scenario {
     /// which is usually several minutes, whatever the `duration`.
     ///
     /// With guests, the `duration` stays, and all faults begin and end in its first half. They hit
-    /// any number of guest servers, and one node of the cluster at a time.
+    /// any number of guest servers, and one node of the cluster at a time. Some wait for a call of a
+    /// guest, as in `search`.
     pub fn chaos(mut self) -> Self {
         self.is_chaos = true;
         self
@@ -231,13 +236,14 @@ impl Scenario {
         self
     }
 
-    /// Opens a scenario file that runs with this scenario's guests and final checks. Use it to turn
-    /// the shrunk scenario of a failure into a regression test.
+    /// Opens a scenario file that runs with this scenario's guests and checks. Use it to turn
+    /// the shrunk scenario of a failure into a regression test. That is inconclusive if a step
+    /// waits for a call that the code no longer makes.
     ///
     /// # Errors
     /// The errors of [`Self::open`], or the file lacks one of this scenario's expectations.
     pub fn replay(&self, path: impl AsRef<Path>) -> Result<Self, ScenarioError> {
-        let file = Self::open(path)?;
+        let mut file = Self::open(path)?;
         let saved = file.scenario.expect.claims();
         let claims = self.scenario.expect.claims();
         if let Some(claim) = claims.iter().find(|claim| !saved.contains(claim)) {
@@ -245,7 +251,12 @@ impl Scenario {
             let help = "add it to the file's [expect] table, or remove it from this test";
             return Err(ScenarioError::in_file(&file.scenario.source.file, message).with_help(help));
         }
-        Ok(Self { guests: self.guests.clone(), ..file })
+        if let Some((saved, own)) =
+            file.scenario.application.as_mut().zip(self.scenario.application.as_ref())
+        {
+            own.results.check_closure.iter().for_each(|check| saved.value.results.add_check(check));
+        }
+        Ok(Self { guests: self.guests.clone(), is_regression_test: true, ..file })
     }
 
     /// Resolves the cluster, and checks that the scenario can run on it.
@@ -276,7 +287,7 @@ impl Scenario {
             }
         }
         if !self.runs_on_model() {
-            let case = self.test_case(&cluster, 1)?;
+            let case = self.test_case(&cluster, &[], 1)?;
             case.engine.prepare(case.case().plan(), &cluster)?;
         } else if self.scenario.apache.is_some() {
             let message = "this scenario was saved from a run on Apache's code";
@@ -307,17 +318,41 @@ impl Scenario {
         Err(ScenarioError::in_setup(message))
     }
 
+    /// The calls of guests at which this scenario's random faults are aimed.
+    #[track_caller]
+    #[cfg_attr(not(feature = "guests"), expect(unused_variables))]
+    pub(crate) fn calls(&self, cluster: &Cluster) -> Result<Vec<CallPoint>, ScenarioError> {
+        #[cfg(feature = "guests")]
+        if self.is_chaos && self.guests.engine().is_some() {
+            return self.calls_of_guests(cluster);
+        }
+        Ok(Vec::new())
+    }
+
+    /// `calls` is the result of [`Self::calls`].
     #[track_caller]
     pub(crate) fn test_case(
         &self,
         cluster: &Cluster,
+        calls: &[CallPoint],
         seed: u64,
     ) -> Result<TestCase, ScenarioError> {
         let scenario = if self.is_chaos {
-            self.chaos_source(cluster).generate(seed)?.0
+            self.chaos_source(cluster).generate_with_calls(seed, calls)?.0
         } else {
             self.scenario.clone()
         };
+        self.test_case_of(scenario, cluster, seed)
+    }
+
+    /// Runs another timeline with this scenario's code.
+    #[track_caller]
+    pub(crate) fn test_case_of(
+        &self,
+        scenario: scenario::Scenario,
+        cluster: &Cluster,
+        seed: u64,
+    ) -> Result<TestCase, ScenarioError> {
         Ok(TestCase {
             scenario,
             is_chaos: self.is_chaos,
@@ -329,6 +364,7 @@ impl Scenario {
             engine: self.engine(cluster)?,
             seed,
             caller: Location::caller(),
+            test: test_name(),
             shell_command: self.command(seed),
             // Only the test's own thread has its `tracing` subscriber.
             logger: Logger::for_test(),

@@ -80,7 +80,7 @@ impl Sim {
     pub fn inspect<R>(&self, read: impl FnOnce(&ClusterState<'_>) -> R) -> R {
         match &self.state {
             SimState::Running(run) => read(&ClusterState(&run.view())),
-            SimState::Failed(failure) => panic!("{failure}"),
+            SimState::Failed(failure) => or_panic(Err(failure.clone())),
             SimState::Concluded => unreachable!("concluding consumes the `Sim`"),
         }
     }
@@ -170,7 +170,10 @@ impl Sim {
         let Err(failure) = self.conclude() else { panic!("`{invariant}` was not violated") };
         let first = failure.run().and_then(|run| run.violations.first());
         let is_expected = first.is_some_and(|violation| violation.invariant == invariant);
-        assert!(is_expected, "expected a violation of `{invariant}`, but got:\n{failure}");
+        if !is_expected {
+            let text = format!("{failure:#}");
+            panic!("expected a violation of `{invariant}`, but got:\n{text}");
+        }
     }
 
     pub(crate) fn has_failed(&self) -> bool {

@@ -16,6 +16,9 @@
 //!         .holds()?;
 //! });
 //! ```
+//!
+//! proptest shrinks the case itself, so `?` reports what failed without searching for its cause.
+//! For that, call `assert_holds` on the minimal case.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;

@@ -20,8 +20,8 @@ const REPORTED_MESSAGES_MAX: usize = 5_000;
 
 #[derive(Clone)]
 pub(crate) struct TestCase {
-    /// With `is_chaos`, the scenario that was generated for the seed.
     pub scenario: scenario::Scenario,
+    /// Whether the faults were generated, and are not the test's own.
     pub is_chaos: bool,
     pub cluster: Cluster,
     /// The files that were passed to `Scenario::on`.
@@ -30,6 +30,8 @@ pub(crate) struct TestCase {
     pub seed: u64,
     /// The test's call that a failure is reported for.
     pub caller: &'static Location<'static>,
+    /// See [`test_name`]. A failure may be explained on another thread.
+    pub test: Option<String>,
     /// The command that runs the case outside the test, if there is one.
     pub shell_command: Option<String>,
     pub logger: Option<Logger>,
@@ -58,7 +60,7 @@ impl TestCase {
 
     /// The command that reruns the current test with this seed.
     pub fn test_command(&self) -> String {
-        let test = test_name().map(|name| format!(" {name}")).unwrap_or_default();
+        let test = self.test.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
         format!("{SEED_VARIABLE}={} cargo test{test}", self.seed)
     }
 
@@ -131,10 +133,10 @@ pub(crate) fn divergence(first: (&Run, &Journal), second: (&Run, &Journal)) -> O
     Some(format!(
         "This seed does not repeat. {difference}\n\
          Before that, a guest used something that the seed does not control. Look for:\n  \
-         - a random number generator other than `guest::rand`, also in a library\n  \
-         - state that outlives a run, in a `static` or a captured `Arc`; use `guest::shared`\n  \
+         - a random number generator that bypasses the C library; use `guest::rand`\n  \
+         - state that outlives a run, in a `static` or a captured `Arc`; use `guest::Shared`\n  \
          - a lazy `static` with a hash map, which shifts the order of later ones; initialise it \
          in the test\n  \
-         - real files or sockets, pointer addresses, task ids, or `futures::select!`\n"
+         - real files, pointer addresses, task ids, or `futures::select!`\n"
     ))
 }

@@ -6,7 +6,7 @@ mod storage;
 
 use porcupine_rs::{Model, Operation};
 use rehearsal::guest::rand::{Rng, random, thread_rng};
-use rehearsal::guest::{now, shared};
+use rehearsal::guest::{Shared, now};
 use rehearsal::{Scenario, build::*};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
@@ -14,6 +14,7 @@ use tokio::time::{sleep, timeout};
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const SERVERS: [u64; 3] = [1, 2, 3];
+const HISTORY: Shared<History> = Shared::new("history");
 
 #[derive(Clone, Copy)]
 struct Options {
@@ -73,7 +74,7 @@ async fn client() {
             _ => (Access::Write(number), NEVER),
         };
         let operation = Operation { client_id: None, call_time, return_time, op, metadata: None };
-        shared(|history: &mut History| history.push(operation));
+        HISTORY.with(|history| history.push(operation));
         if now() > secs(24) && return_time != NEVER {
             return;
         }
@@ -100,7 +101,7 @@ fn scenario(options: Options) -> Scenario {
     builder
         .guest_client("client-1", client)
         .guest_client("client-2", client)
-        .final_check(|| shared(is_linearizable))
+        .final_check(|| HISTORY.with(is_linearizable))
         .build()
         .expect("the scenario is valid")
         .chaos()
@@ -113,7 +114,7 @@ fn the_buggy_register_is_not_linearizable() {
     let mut failures = (1..=200).filter_map(|seed| buggy.clone().seed(seed).holds().err());
     let failure = failures.find(|failure| failure.to_string().contains("not linearizable"));
     let failure = failure.expect("the storage does not sync");
-    println!("{failure}");
+    println!("{failure:#}");
     assert!(matches!(failure.shrunk_steps(), Some(1..=5)));
 }
 
@@ -127,6 +128,6 @@ fn the_fixed_register_passes() {
 fn a_timeout_that_escapes_the_seed_is_detected() {
     let leaky = scenario(Options { pins_election_timeout: false, ..FIXED });
     let failure = leaky.seeds(1..=100).holds().expect_err("the runs do not repeat");
-    println!("{failure}");
+    println!("{failure:#}");
     assert!(failure.to_string().contains("Two runs first differ here"));
 }

@@ -3,15 +3,18 @@
 //! The guests' code knows the scenario's `duration`, so that stays. Faults occur in its first half,
 //! and all of them are repaired. Any number of guests may fail together, but only one node of the
 //! cluster at a time, so that the cluster keeps the guarantees on which the guests rely.
+//!
+//! A fault at a random time rarely hits the milliseconds between two calls, so some wait for a call.
 
 use cluster::Cluster;
 use machine::{Duration, Rng, SortedSet};
 use scenario::build::{
-    Builder, Step, full_disk, kill, lying_fsync, partition, pause, power_loss, start,
+    Builder, Step, full_disk, isolate, kill, lying_fsync, partition, pause, power_loss, start,
 };
 use scenario::chaos::{ChaosFault, ChaosSection};
 use scenario::selector::Selector;
 use scenario::{Scenario, ScenarioError, ScenarioNames};
+use world::guests::CallPoint;
 
 use super::budget::{Aim, Episode};
 use super::faults::FaultGenerator;
@@ -52,12 +55,14 @@ const OPTIONAL_FAULTS: [ChaosFault; 10] = {
     ]
 };
 const FAULTS_MAX: u64 = 10;
+const CALL_FAULTS_MAX: u64 = 3;
 
 pub(super) fn generate(
     base: &Scenario,
     mut section: ChaosSection,
     property: &RunRequirements,
     cluster: &Cluster,
+    calls: &[CallPoint],
     seed: u64,
 ) -> Result<Builder, ScenarioError> {
     let declared =
@@ -68,7 +73,9 @@ pub(super) fn generate(
         section.faults = DEFAULT_FAULTS.to_vec();
     }
     let space = FaultSpace::new(base.duration.value, &section, &names)?;
-    let faults = space.choose(&mut stream(seed, "guests"));
+    let mut faults = Vec::new();
+    let at_calls = space.aim_at(calls, seed, &mut faults);
+    space.choose(&mut faults, &at_calls, &mut stream(seed, "guests"));
 
     let swarm = Swarm::new(base, &section, &names, seed);
     let generator = FaultGenerator::new(&swarm, &names, cluster, &base.clients, space.healed_at);
@@ -79,6 +86,8 @@ pub(super) fn generate(
         let steps = fault.steps_with_guests(number, &generator, &names);
         scenario = scenario.steps(steps.into_iter().map(|step| step.best_effort(true)));
     }
+    scenario =
+        scenario.steps(at_calls.iter().enumerate().map(|(number, fault)| fault.step(number)));
     // A fault can make a server exit, and overlapping faults can leave a guest down.
     let restart =
         start(Selector::nodes(names.cluster_nodes().chain(&space.guests))).best_effort(true);
@@ -143,27 +152,87 @@ impl<'a> FaultSpace<'a> {
         Ok(Self { section, kinds, guests, cluster_nodes, first_at, healed_at })
     }
 
-    /// The faults of one run, ordered by time.
-    fn choose(&self, rng: &mut Rng) -> Vec<Episode> {
+    /// Returns the faults that wait for a call. Adds the crashes that lead to calls of a recovery.
+    fn aim_at<'c>(
+        &self,
+        calls: &'c [CallPoint],
+        seed: u64,
+        timed: &mut Vec<Episode>,
+    ) -> Vec<CallFault<'c>> {
+        use ChaosFault::{Isolate, Kill, Pause, PowerLoss};
+        let rng = &mut stream(seed, "calls");
+        let allowed = |kinds: &[ChaosFault]| {
+            Vec::from_iter(kinds.iter().copied().filter(|kind| self.kinds.contains(kind)))
+        };
+        let (crashes, kinds) =
+            (allowed(&[Kill, PowerLoss]), allowed(&[Kill, PowerLoss, Pause, Isolate]));
+        let calls = Vec::from_iter(calls.iter().filter(|call| {
+            self.guests.contains(&call.guest)
+                && !call.visits.is_empty()
+                && !(call.is_in_recovery && crashes.is_empty())
+        }));
+        // Under a limit, a fault that is waiting leaves little room for others.
+        let is_skipped = self.section.at_once.is_some() && rng.random_ratio(1, 2);
+        if calls.is_empty() || kinds.is_empty() || is_skipped {
+            return Vec::new();
+        }
+
+        let returns = Vec::from_iter(calls.iter().copied().filter(|call| !call.is_before));
+        let mut faults = Vec::new();
+        for number in 0..rng.between(1, CALL_FAULTS_MAX) {
+            // Consecutive seeds crash a guest after each of its calls in turn.
+            let call = match number {
+                0 if !returns.is_empty() => returns[(seed % returns.len() as u64) as usize],
+                _ => rng.choose(&calls).expect("the list is not empty"),
+            };
+            let kinds = if number == 0 && !crashes.is_empty() { &crashes } else { &kinds };
+            let kind = *rng.choose(kinds).expect("the list is not empty");
+
+            let visit = rng.choose(&call.visits).expect("the call has visits");
+            let at = Duration::from_millis(visit.at.as_micros() / 1_000);
+            let room = self.healed_at.saturating_sub(at).divided_by(2);
+            if room.as_millis() < 2 {
+                continue;
+            }
+            let down_for = self.length(room, rng);
+            let nodes = vec![call.guest.clone()];
+            let window = Episode { kind, nodes, at, lasts: room + down_for, aim: Aim::default() };
+            if !self.allows(&window, timed, &faults) {
+                continue;
+            }
+            if call.is_in_recovery {
+                let kind = *rng.choose(&crashes).expect("crashes are allowed");
+                let lasts = self.length(room.divided_by(2), rng);
+                timed.push(Episode { kind, nodes: window.nodes.clone(), lasts, ..window });
+            }
+            faults.push(CallFault { point: &visit.point, window, down_for });
+        }
+        faults
+    }
+
+    /// A random length of a fault that must end within `room`.
+    fn length(&self, room: Duration, rng: &mut Rng) -> Duration {
+        let longest = scaled_down(self.section.lasts.unwrap_or(room).min(room), 2, rng);
+        Duration::from_millis(rng.between(1, longest.as_millis()))
+    }
+
+    /// Adds faults at random times, and orders all of them by time.
+    fn choose(&self, faults: &mut Vec<Episode>, at_calls: &[CallFault<'_>], rng: &mut Rng) {
         let kinds = subset(rng, &self.kinds);
         // Some seeds crowd their faults together at the start.
         let period = scaled_down(self.healed_at.saturating_sub(self.first_at), 4, rng);
 
-        let mut faults: Vec<Episode> = Vec::new();
         for _ in 0..rng.between(1, FAULTS_MAX) {
             let at = self.first_at + Duration::from_millis(rng.below(period.as_millis()));
-            let room = self.healed_at.saturating_sub(at);
-            let longest = scaled_down(self.section.lasts.unwrap_or(room).min(room), 2, rng);
-            let lasts = Duration::from_millis(rng.between(1, longest.as_millis()));
+            let lasts = self.length(self.healed_at.saturating_sub(at), rng);
             let kind = *rng.choose(&kinds).expect("a subset is not empty");
             let nodes = self.choose_nodes(kind, rng);
             let fault = Episode { kind, nodes, at, lasts, aim: Aim::default() };
-            if self.allows(&fault, &faults) {
+            if self.allows(&fault, faults, at_calls) {
                 faults.push(fault);
             }
         }
         faults.sort_by_key(|fault| fault.at);
-        faults
     }
 
     fn choose_nodes(&self, kind: ChaosFault, rng: &mut Rng) -> Vec<String> {
@@ -189,9 +258,9 @@ impl<'a> FaultSpace<'a> {
         self.section.at_once.map_or(usize::MAX, |limit| limit.max(1) as usize)
     }
 
-    fn allows(&self, new: &Episode, chosen: &[Episode]) -> bool {
+    fn allows(&self, new: &Episode, timed: &[Episode], at_calls: &[CallFault<'_>]) -> bool {
         let mut faulty = SortedSet::from_iter(&new.nodes);
-        for old in chosen {
+        for old in timed.iter().chain(at_calls.iter().map(|fault| &fault.window)) {
             if old.at <= new.at + new.lasts && new.at <= old.at + old.lasts {
                 faulty.extend(&old.nodes);
             }
@@ -206,6 +275,30 @@ impl<'a> FaultSpace<'a> {
 
     fn is_cluster_power_loss(&self, fault: &Episode) -> bool {
         fault.kind == ChaosFault::PowerLoss && self.cluster_nodes.contains(&fault.nodes[0])
+    }
+}
+
+/// A fault that waits for a call of a guest.
+struct CallFault<'c> {
+    point: &'c str,
+    /// From the start of the wait until the latest end of the fault.
+    window: Episode,
+    down_for: Duration,
+}
+
+impl CallFault<'_> {
+    fn step(&self, number: usize) -> Step {
+        let Episode { kind, ref nodes, at, lasts, .. } = self.window;
+        let nodes = Selector::nodes(nodes);
+        let step = match kind {
+            ChaosFault::Kill => kill(nodes),
+            ChaosFault::PowerLoss => power_loss(nodes),
+            ChaosFault::Pause => pause(nodes),
+            ChaosFault::Isolate => isolate(nodes),
+            other => unreachable!("{other:?} does not wait for calls"),
+        };
+        let step = step.id(&format!("at-call-{}", number + 1)).on(self.point).starting(at);
+        step.within(lasts.saturating_sub(self.down_for)).lasting(self.down_for).best_effort(true)
     }
 }
 

@@ -47,6 +47,7 @@ use scenario::expect::{ALL_KNOWN, LossCause};
 use scenario::kafka_variant::KafkaVariant;
 use scenario::selector::{Role, Selector};
 use scenario::{Scenario, ScenarioError, ScenarioNames};
+use world::guests::CallPoint;
 
 use crate::runbook::{FINISHED, Operation};
 use budget::FaultBudget;
@@ -139,6 +140,18 @@ impl ChaosSource {
     /// # Errors
     /// Returns an error if the `[chaos]` table or an imported topic does not fit the cluster.
     pub fn generate(&self, seed: u64) -> Result<(Scenario, Cluster), ScenarioError> {
+        self.generate_with_calls(seed, &[])
+    }
+
+    /// Like [`Self::generate`], but also aims faults at these calls of the scenario's guests.
+    ///
+    /// # Errors
+    /// Those of [`Self::generate`].
+    pub fn generate_with_calls(
+        &self,
+        seed: u64,
+        calls: &[CallPoint],
+    ) -> Result<(Scenario, Cluster), ScenarioError> {
         if let Self::Portfolio(kafka_variant) = self
             && mix::kind_of(seed) == RunKind::General
         {
@@ -203,7 +216,7 @@ impl ChaosSource {
         };
 
         let scenario =
-            Scenario::try_from(generate(&base, section, &cluster, operation, self, seed)?)?;
+            Scenario::try_from(generate(&base, section, &cluster, operation, self, calls, seed)?)?;
         let problems = scenario.check(&cluster);
         if problems.is_empty() { Ok((scenario, cluster)) } else { Err(problems.into()) }
     }
@@ -230,6 +243,7 @@ fn generate(
     cluster: &Cluster,
     operation: Option<Operation>,
     source: &ChaosSource,
+    calls: &[CallPoint],
     seed: u64,
 ) -> Result<Builder, ScenarioError> {
     let written_names = ScenarioNames::new(base, cluster);
@@ -245,7 +259,7 @@ fn generate(
     let lists_faults = is_own && !section.faults.is_empty();
     let property = RunRequirements::of(base, cluster);
     if !base.guests.is_empty() {
-        return guests::generate(base, section, &property, cluster, seed);
+        return guests::generate(base, section, &property, cluster, calls, seed);
     }
     let mut budget = None;
     if is_own {

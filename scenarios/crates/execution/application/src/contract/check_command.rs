@@ -1,5 +1,6 @@
-//! Asks the contract's `check` command whether a run's results are right.
+//! Asks the contract's `check` command, or a test's closure, whether a run's results are right.
 
+use scenario::application::contract::CheckClosure;
 use serde_json::{Value, json};
 
 use crate::exact_json;
@@ -31,8 +32,17 @@ pub fn run_check(
         "inputs": Vec::from_iter(inputs.iter().map(|id| source.to_json(*id))),
         "results": Vec::from_iter(results.values().flatten().map(to_json)),
     });
-    let (exit_code, output) =
-        setup.run_with_input("check", command, &exact_json::to_text(&document))?;
+    let text = exact_json::to_text(&document);
+    if let Some(check) = &setup.application.results.check_closure {
+        let document: Value = serde_json::from_str(&text).map_err(|error| error.to_string())?;
+        let list = |name| document[name].as_array().expect("it has just been written as a list");
+        let objection = check.0(list("inputs"), list("results")).err();
+        if objection.is_some() || command == CheckClosure::COMMAND {
+            return Ok(objection);
+        }
+    }
+
+    let (exit_code, output) = setup.run_with_input("check", command, &text)?;
     let last_line = output.trim().lines().last().unwrap_or("it printed nothing");
     match exit_code {
         0 => Ok(None),

@@ -7,8 +7,8 @@ use report::application::ApplicationReport;
 use report::run::{InconclusiveKind, InconclusiveReason};
 use report::time::Micros;
 use scenario::plan::Plan;
-use world::NodeId;
 use world::guests::{GuestEvent, GuestRun};
+use world::{NodeId, RevertedFile};
 
 use super::{Runner, StepOutcome, run_to_end};
 use crate::deploy::Processes;
@@ -186,6 +186,10 @@ impl GuestRun for BoundedRun<'_, '_> {
 
     fn is_up(&self, node: NodeId) -> bool {
         self.runner.deployment.world.is_up(node)
+    }
+
+    fn take_reverted_files(&mut self, node: NodeId) -> Vec<RevertedFile> {
+        self.runner.deployment.world.take_reverted_files(node)
     }
 
     fn on_event(&mut self, node: NodeId, event: GuestEvent) {

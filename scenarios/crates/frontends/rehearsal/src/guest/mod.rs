@@ -11,16 +11,17 @@
 //!
 //! | Your code needs | Use |
 //! |---|---|
-//! | tasks, timers, channels, `select!` | the `madsim-tokio` crate as `tokio`, or [`task`] and [`time`] |
+//! | tasks, timers, channels, `select!` | tokio itself; each process has its own runtime |
 //! | sockets, files | [`net`] and [`fs`], with tokio's I/O traits |
+//! | axum, hyper, tonic | the feature of that name, with [`net::TcpListener`] and `net::Connector` |
 //! | random numbers | [`rand`] |
-//! | graceful shutdown on a `stop` step | [`signal::ctrl_c`] |
+//! | graceful shutdown on a `stop` step | [`signal`] |
 //! | Kafka, ZooKeeper | [`kafka`], [`zookeeper`] |
-//! | assertions | `assert!`, [`always`], [`reached`], and [`shared`] for what spans guests |
+//! | assertions | `assert!`, [`always`], [`reached`], and [`Shared`] for what spans guests |
 //! | logs | `tracing`; lines from `info!` up appear in reports |
 //!
-//! `std::time` and the order of a `HashMap` follow the seed too. `std::fs` and `std::net` are the
-//! real ones, which no fault reaches, and a guest cannot start a thread.
+//! `std::time` and the order of a `HashMap` follow the seed too. A run fails if a guest changes a
+//! real file, opens a real socket, sleeps in real time or starts a thread.
 
 mod clients;
 pub mod kafka;
@@ -28,6 +29,6 @@ pub mod zookeeper;
 
 #[doc(inline)]
 pub use ::guest::{
-    GuestResult, always, bootstrap_servers, fs, name, net, now, rand, reached, shared, signal,
+    GuestResult, Shared, always, bootstrap_servers, fs, name, net, now, rand, reached, signal,
     task, time, wall_clock, zookeeper_connect,
 };

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::task::{self, Poll};
 use std::time::Duration;
 
-use ::guest::{Client, ClientHandle, time};
+use ::guest::{Call, Client, ClientHandle, describe_result, time};
 use ::zookeeper::client::{ClientCnxn, ClientError, ConnectString, SessionEvent};
 #[doc(inline)]
 pub use ::zookeeper::data_tree::Stat;
@@ -210,81 +210,130 @@ impl ZooKeeper {
     }
 
     /// Creates a znode that anyone may access. Returns its path, with any sequential suffix.
-    pub async fn create(&self, path: &str, data: &[u8], mode: CreateMode) -> Result<String> {
-        // The suffix completes a path that ends with a slash.
-        match mode {
-            CreateMode::Persistent | CreateMode::Ephemeral => checked(path)?,
-            _ => checked(&format!("{path}0"))?,
-        };
-        let request = Request::Create {
-            path: path.into(),
-            data: Some(Bytes::copy_from_slice(data)),
-            acl: Acl::open_acl_unsafe(),
-            flags: mode as i32,
-        };
-        match self.reply(self.submit(request)).await? {
-            Response::Create { path } => Ok(path.to_string()),
-            other => unreachable!("create returned {other:?}"),
-        }
+    #[track_caller]
+    pub fn create(
+        &self,
+        path: &str,
+        data: &[u8],
+        mode: CreateMode,
+    ) -> impl Future<Output = Result<String>> {
+        call("create znode", path, async move {
+            // The suffix completes a path that ends with a slash.
+            match mode {
+                CreateMode::Persistent | CreateMode::Ephemeral => checked(path)?,
+                _ => checked(&format!("{path}0"))?,
+            };
+            let request = Request::Create {
+                path: path.into(),
+                data: Some(Bytes::copy_from_slice(data)),
+                acl: Acl::open_acl_unsafe(),
+                flags: mode as i32,
+            };
+            match self.reply(self.submit(request)).await? {
+                Response::Create { path } => Ok(path.to_string()),
+                other => unreachable!("create returned {other:?}"),
+            }
+        })
     }
 
     /// Deletes a znode if it has this version. `None` matches any version.
-    pub async fn delete(&self, path: &str, version: Option<i32>) -> Result<()> {
-        let version = version.unwrap_or(ANY_VERSION);
-        let tag = self.submit(Request::Delete { path: checked(path)?, version });
-        self.reply(tag).await.map(drop)
+    #[track_caller]
+    pub fn delete(&self, path: &str, version: Option<i32>) -> impl Future<Output = Result<()>> {
+        call("delete znode", path, async move {
+            let version = version.unwrap_or(ANY_VERSION);
+            let tag = self.submit(Request::Delete { path: checked(path)?, version });
+            self.reply(tag).await.map(drop)
+        })
     }
 
     /// Sets a znode's data if it has this version. `None` matches any version.
-    pub async fn set_data(&self, path: &str, data: &[u8], version: Option<i32>) -> Result<Stat> {
-        let data = Some(Bytes::copy_from_slice(data));
-        let version = version.unwrap_or(ANY_VERSION);
-        let tag = self.submit(Request::SetData { path: checked(path)?, data, version });
-        self.stat_reply(tag).await?.ok_or(ZooKeeperError::NoNode)
+    #[track_caller]
+    pub fn set_data(
+        &self,
+        path: &str,
+        data: &[u8],
+        version: Option<i32>,
+    ) -> impl Future<Output = Result<Stat>> {
+        call("set znode", path, async move {
+            let data = Some(Bytes::copy_from_slice(data));
+            let version = version.unwrap_or(ANY_VERSION);
+            let tag = self.submit(Request::SetData { path: checked(path)?, data, version });
+            self.stat_reply(tag).await?.ok_or(ZooKeeperError::NoNode)
+        })
     }
 
     /// A znode's metadata; `None` if it does not exist.
-    pub async fn exists(&self, path: &str) -> Result<Option<Stat>> {
-        let tag = self.submit(Request::Exists { path: checked(path)?, watch: false });
-        self.stat_reply(tag).await
+    #[track_caller]
+    pub fn exists(&self, path: &str) -> impl Future<Output = Result<Option<Stat>>> {
+        call("exists znode", path, async move {
+            let tag = self.submit(Request::Exists { path: checked(path)?, watch: false });
+            self.stat_reply(tag).await
+        })
     }
 
     /// Like [`Self::exists`], and watches for the znode's creation, deletion or new data.
-    pub async fn exists_and_watch(&self, path: &str) -> Result<(Option<Stat>, Watch)> {
-        let tag = self.submit(Request::Exists { path: checked(path)?, watch: true });
-        Ok((self.stat_reply(tag).await?, self.watch(tag)))
+    #[track_caller]
+    pub fn exists_and_watch(
+        &self,
+        path: &str,
+    ) -> impl Future<Output = Result<(Option<Stat>, Watch)>> {
+        call("exists znode", path, async move {
+            let tag = self.submit(Request::Exists { path: checked(path)?, watch: true });
+            Ok((self.stat_reply(tag).await?, self.watch(tag)))
+        })
     }
 
     /// A znode's data and metadata.
-    pub async fn get_data(&self, path: &str) -> Result<(Vec<u8>, Stat)> {
-        let tag = self.submit(Request::GetData { path: checked(path)?, watch: false });
-        self.data_reply(tag).await
+    #[track_caller]
+    pub fn get_data(&self, path: &str) -> impl Future<Output = Result<(Vec<u8>, Stat)>> {
+        call("get znode", path, async move {
+            let tag = self.submit(Request::GetData { path: checked(path)?, watch: false });
+            self.data_reply(tag).await
+        })
     }
 
     /// Like [`Self::get_data`], and watches for the znode's deletion or new data.
-    pub async fn get_data_and_watch(&self, path: &str) -> Result<(Vec<u8>, Stat, Watch)> {
-        let tag = self.submit(Request::GetData { path: checked(path)?, watch: true });
-        let (data, stat) = self.data_reply(tag).await?;
-        Ok((data, stat, self.watch(tag)))
+    #[track_caller]
+    pub fn get_data_and_watch(
+        &self,
+        path: &str,
+    ) -> impl Future<Output = Result<(Vec<u8>, Stat, Watch)>> {
+        call("get znode", path, async move {
+            let tag = self.submit(Request::GetData { path: checked(path)?, watch: true });
+            let (data, stat) = self.data_reply(tag).await?;
+            Ok((data, stat, self.watch(tag)))
+        })
     }
 
     /// The names of a znode's children, in no particular order.
-    pub async fn get_children(&self, path: &str) -> Result<Vec<String>> {
-        let tag = self.submit(Request::GetChildren { path: checked(path)?, watch: false });
-        self.children_reply(tag).await
+    #[track_caller]
+    pub fn get_children(&self, path: &str) -> impl Future<Output = Result<Vec<String>>> {
+        call("list znode", path, async move {
+            let tag = self.submit(Request::GetChildren { path: checked(path)?, watch: false });
+            self.children_reply(tag).await
+        })
     }
 
     /// Like [`Self::get_children`], and watches for the znode's deletion or other children.
-    pub async fn get_children_and_watch(&self, path: &str) -> Result<(Vec<String>, Watch)> {
-        let tag = self.submit(Request::GetChildren { path: checked(path)?, watch: true });
-        Ok((self.children_reply(tag).await?, self.watch(tag)))
+    #[track_caller]
+    pub fn get_children_and_watch(
+        &self,
+        path: &str,
+    ) -> impl Future<Output = Result<(Vec<String>, Watch)>> {
+        call("list znode", path, async move {
+            let tag = self.submit(Request::GetChildren { path: checked(path)?, watch: true });
+            Ok((self.children_reply(tag).await?, self.watch(tag)))
+        })
     }
 
     /// Waits until the session's server has caught up with its leader. Reads may otherwise miss the
     /// writes of other sessions.
-    pub async fn sync(&self, path: &str) -> Result<()> {
-        let tag = self.submit(Request::Sync { path: checked(path)? });
-        self.reply(tag).await.map(drop)
+    #[track_caller]
+    pub fn sync(&self, path: &str) -> impl Future<Output = Result<()>> {
+        call("sync znode", path, async move {
+            let tag = self.submit(Request::Sync { path: checked(path)? });
+            self.reply(tag).await.map(drop)
+        })
     }
 
     /// Closes the session, which deletes its ephemeral znodes. If no server can be reached, they
@@ -335,6 +384,15 @@ impl ZooKeeper {
         let client = self.client.clone();
         Watch(Box::pin(async move { client.wait(move |client| client.take_fired(tag)).await }))
     }
+}
+
+#[track_caller]
+fn call<T>(
+    operation: &'static str,
+    path: &str,
+    request: impl Future<Output = Result<T>>,
+) -> impl Future<Output = Result<T>> {
+    Call::new(operation, path).run(request, describe_result)
 }
 
 fn checked(path: &str) -> Result<Arc<str>> {

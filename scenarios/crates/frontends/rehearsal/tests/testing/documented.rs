@@ -2,23 +2,24 @@
 
 use std::{collections::BTreeSet, error::Error};
 
-use rehearsal::guest::{kafka::Consumer, shared, time::sleep};
+use rehearsal::guest::{Shared, kafka::Consumer};
 use rehearsal::{Scenario, build::*};
+
+/// Stands in for a database.
+const BILLED: Shared<BTreeSet<i64>> = Shared::new("billed");
 
 /// Your code. If it commits before the `for` loop instead, the test fails.
 async fn billing() -> Result<(), Box<dyn Error>> {
     let properties = [
         ("group.id", "billing"),
         ("auto.offset.reset", "earliest"),
-        ("max.poll.interval.ms", "30000"),
-        ("max.poll.records", "10"),
+        ("session.timeout.ms", "10000"),
     ];
     let orders = Consumer::subscribe("orders", &properties)?;
     loop {
         let records = orders.poll(secs(1)).await?;
         for record in records {
-            sleep(millis(600)).await;
-            shared(|billed: &mut BTreeSet<i64>| billed.insert(record.offset));
+            BILLED.with(|billed| billed.insert(record.offset));
         }
         orders.commit().await.ok();
     }
@@ -26,15 +27,14 @@ async fn billing() -> Result<(), Box<dyn Error>> {
 
 #[test]
 fn every_order_is_billed() -> Result<(), Box<dyn Error>> {
-    let orders = produce("orders").rate(1).batches(150).delivery_timeout(secs(300));
-    let scenario = Scenario::builder("billing")
-        .duration(secs(300))
+    Scenario::builder("billing")
+        .duration(secs(60))
         .cluster(cluster().controllers(1).brokers(3).topic(topic("orders").replication_factor(3)))
-        .client(client("shop").does(orders))
+        .client(client("shop").does(produce("orders").rate(1).batches(20)))
         .guest_server("billing", billing)
-        .final_check(|| shared(|billed: &mut BTreeSet<i64>| assert_eq!(billed.len(), 150)))
-        .build()?;
-    scenario.chaos().seeds(1..=5).assert_holds();
+        .final_check(|| BILLED.with(|billed| assert_eq!(billed.len(), 20)))
+        .build()?
+        .search()?;
     Ok(())
 }
 
@@ -69,6 +69,7 @@ fn a_new_leader_is_elected() -> Result<(), Box<dyn Error>> {
 
 use rehearsal::guest::net::{TcpListener, TcpStream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::sleep;
 
 async fn server() -> std::io::Result<()> {
     let listener = TcpListener::bind("0.0.0.0:7000").await?;

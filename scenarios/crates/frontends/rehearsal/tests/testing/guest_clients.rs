@@ -9,7 +9,7 @@ use rehearsal::guest::kafka::{Consumer, ErrorCode, KafkaError, Producer, Record}
 use rehearsal::guest::zookeeper::{
     CreateMode, SessionState, WatchEvent, ZooKeeper, ZooKeeperError,
 };
-use rehearsal::guest::{name, now, shared, task, time};
+use rehearsal::guest::{Shared, name, now, task, time};
 use rehearsal::results::ExpectationStatus;
 use rehearsal::{Scenario, ScenarioError, Verdict};
 
@@ -19,7 +19,7 @@ const EARLIEST: (&str, &str) = ("auto.offset.reset", "earliest");
 const MANUAL_COMMIT: (&str, &str) = ("enable.auto.commit", "false");
 
 /// The values that the consumers have stored.
-type Stored = BTreeSet<Vec<u8>>;
+const STORED: Shared<BTreeSet<Vec<u8>>> = Shared::new("stored");
 
 fn with_orders(name: &str, partitions: i32) -> Builder {
     let orders = topic("orders").partitions(partitions).replication_factor(3);
@@ -96,9 +96,7 @@ fn a_killed_member_loses_records_only_if_it_commits_first() -> Result<(), Scenar
             if name() == "billing-1" && now() > SECOND * 15 && !records.is_empty() {
                 std::future::pending::<()>().await;
             }
-            shared(|stored: &mut Stored| {
-                stored.extend(records.into_iter().map(|record| record.value))
-            });
+            STORED.with(|stored| stored.extend(records.into_iter().map(|record| record.value)));
             let _ = consumer.commit().await;
         }
     }
@@ -110,7 +108,7 @@ fn a_killed_member_loses_records_only_if_it_commits_first() -> Result<(), Scenar
             .guest_server("billing-1", move || billing(commits_first))
             .guest_server("billing-2", move || billing(commits_first))
             .final_check(move || {
-                let count = shared(|stored: &mut Stored| stored.len());
+                let count = STORED.with(|stored| stored.len());
                 assert_eq!(count < usize::from(RECORDS), commits_first, "{count} were stored");
             })
             .build()?

@@ -4,8 +4,7 @@ use std::io::{self, SeekFrom};
 
 use rehearsal::ScenarioError;
 use rehearsal::build::*;
-use rehearsal::guest::rand::{Rng, thread_rng};
-use rehearsal::guest::{self, fs, net, reached, task, time};
+use rehearsal::guest::{self, net, reached, task, time};
 use tokio::io::{AsyncReadExt, AsyncSeekExt, AsyncWriteExt};
 
 use crate::guests::without_cluster;
@@ -21,8 +20,13 @@ macro_rules! socket_results {
             let mut results = vec![kind(net::TcpListener::bind(address).await.map(|_| 0))];
 
             let mut client = net::TcpStream::connect(address).await?;
-            let (mut reader, mut writer) = listener.accept().await?.0.into_split();
+            let (server, _) = listener.accept().await?;
             client.write_all(b"request").await?;
+            results.push(kind(server.peek(&mut [0; 3]).await));
+            results.push(kind(
+                server.local_addr().map(|own| usize::from(own.port() == address.port())),
+            ));
+            let (mut reader, mut writer) = server.into_split();
             client.shutdown().await?;
             results.push(kind(client.write(b"late").await));
             results.push(kind(reader.read_to_end(&mut Vec::new()).await));
@@ -60,49 +64,83 @@ fn sockets_behave_like_real_ones() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-#[test]
-fn random_file_operations_behave_like_real_ones() -> Result<(), ScenarioError> {
-    async fn client() -> io::Result<()> {
-        use std::io::{Read, Seek, Write};
-        let directory = tempfile::tempdir()?;
-        let mut rng = thread_rng();
-        for _ in 0..15 {
-            let [name, other] = [(); 2].map(|()| ["a", "b", "missing/c"][rng.gen_range(0..3)]);
-            let path = directory.path().join(name);
-            let [append, create, is_new] = [0.5, 0.7, 0.2].map(|chance| rng.gen_bool(chance));
-            let (mut real, mut ours) = (std::fs::File::options(), fs::File::options());
-            real.read(true).write(true).append(append).create(create).create_new(is_new);
-            ours.read(true).write(true).append(append).create(create).create_new(is_new);
-            let (real, ours) = (kind(real.open(&path)), kind(ours.open(name).await));
-            assert_eq!(real.as_ref().err(), ours.as_ref().err());
-            let (Ok(mut real), Ok(mut ours)) = (real, ours) else { continue };
-
-            let renamed = std::fs::rename(&path, directory.path().join(other));
-            assert_eq!(kind(renamed), kind(fs::rename(name, other).await));
-            for byte in 1..8 {
-                let size = rng.gen_range(1..20);
-                let (mut left, mut right) = (vec![byte; size], vec![byte; size]);
-                let target = SeekFrom::End(size as i64 - 15);
-                match rng.gen_range(0..4) {
-                    0 => assert_eq!(real.write(&left)?, ours.write(&right).await?),
-                    1 => assert_eq!(real.read(&mut left)?, ours.read(&mut right).await?),
-                    2 => assert_eq!(kind(real.seek(target)), kind(ours.seek(target).await)),
-                    _ => real.set_len(size as u64).and(ours.set_len(size as u64).await)?,
+/// Runs the same random file operations with either module, and lists their results.
+macro_rules! file_results {
+    ($fs:path, $directory:expr, $seed:expr) => {
+        async {
+            use $fs as fs;
+            let directory: &std::path::Path = $directory;
+            let mut numbers = Numbers($seed);
+            let mut results = Vec::new();
+            let mut add = |result: &dyn std::fmt::Debug| results.push(format!("{result:?}"));
+            for _ in 0..15 {
+                let names = ["a", "b", "d/c", "d/e/f"];
+                let [path, other] = [(); 2].map(|()| directory.join(names[numbers.below(4)]));
+                let subdirectory = directory.join(["d", "d/e"][numbers.below(2)]);
+                match numbers.below(8) {
+                    0..3 => add(&kind(fs::create_dir(subdirectory).await)),
+                    3 => add(&kind(fs::remove_dir_all(subdirectory).await)),
+                    4 if path != other => add(&kind(fs::copy(&path, &other).await)),
+                    _ => {}
                 }
-                assert_eq!(left, right);
+
+                let [append, create, is_new] = [5, 7, 2].map(|chance| numbers.below(10) < chance);
+                let mut options = fs::File::options();
+                options.read(true).write(true).append(append).create(create).create_new(is_new);
+                let file = kind(options.open(&path).await);
+                add(&file.as_ref().err());
+                let Ok(mut file) = file else { continue };
+
+                add(&kind(fs::rename(&path, &other).await));
+                for byte in 1..8 {
+                    let size = 1 + numbers.below(19);
+                    let mut bytes = vec![byte; size];
+                    match numbers.below(4) {
+                        0 => add(&file.write(&bytes).await?),
+                        1 => add(&file.read(&mut bytes).await?),
+                        2 => add(&kind(file.seek(SeekFrom::End(size as i64 - 15)).await)),
+                        _ => file.set_len(size as u64).await?,
+                    }
+                    file.flush().await?;
+                    add(&bytes);
+                }
+                let contents = kind(fs::read(&other).await);
+                add(&contents);
+                if contents.is_ok() {
+                    assert!(fs::create_dir_all(&other).await.is_err(), "it is a file");
+                }
             }
-            let contents = std::fs::read(directory.path().join(other));
-            assert_eq!(kind(contents), kind(fs::read(other).await));
-            if directory.path().join(other).is_file() {
-                assert!(fs::create_dir_all(other).await.is_err(), "it is a file");
-            }
+            io::Result::Ok(results)
         }
-        Ok(())
+    };
+}
+
+/// Random numbers that are the same inside and outside a run.
+struct Numbers(u64);
+
+impl Numbers {
+    fn below(&mut self, end: usize) -> usize {
+        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        (self.0 >> 33) as usize % end
     }
-    let builder = without_cluster().guest_client("a", client);
-    builder.build()?.seeds(1..=10).assert_holds();
-    let slow = slow_disk("a", DiskOperations::All, millis(5)).at(START);
-    builder.step(slow).build()?.seeds(1..=3).assert_holds();
+}
+
+#[test]
+fn random_file_operations_behave_like_real_ones() -> Result<(), Box<dyn std::error::Error>> {
+    let runtime = tokio::runtime::Builder::new_current_thread().build()?;
+    for seed in 1..=10 {
+        let directory = tempfile::tempdir()?;
+        let real = &*runtime.block_on(file_results!(tokio::fs, directory.path(), seed))?.leak();
+        let builder = without_cluster().guest_client("a", move || async move {
+            assert_eq!(file_results!(guest::fs, "/".as_ref(), seed).await?, real);
+            io::Result::Ok(())
+        });
+        builder.build()?.assert_holds();
+        builder
+            .step(slow_disk("a", DiskOperations::All, millis(5)).at(START))
+            .build()?
+            .assert_holds();
+    }
     Ok(())
 }
 
@@ -177,7 +215,7 @@ fn the_report_has_the_last_messages_before_a_failure() -> Result<(), Box<dyn std
         stream.write_all(b"last\n").await
     }
     let scenario = without_cluster().guest_server("server", server).guest_client("client", client);
-    let failure = scenario.build()?.holds().expect_err("the server fails").to_string();
+    let failure = format!("{:#}", scenario.build()?.holds().expect_err("the server fails"));
     let report = std::fs::read_to_string(path_after("Report:", &failure))?;
     assert!(report.contains(r#""text":"last""#) && report.contains(r#""kind":"bytes""#));
     assert!(!report.contains(r#""text":"first""#), "the number of messages is limited");

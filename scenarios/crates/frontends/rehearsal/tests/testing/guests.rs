@@ -3,10 +3,10 @@
 use std::collections::HashSet;
 use std::future::pending;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use rehearsal::build::*;
-use rehearsal::guest::{self, always, fs, now, reached, shared, signal, task, time};
+use rehearsal::guest::{self, Shared, always, fs, now, reached, signal, task, time};
 use rehearsal::{FailureKind, Scenario, ScenarioError, Verdict};
 
 use crate::holds::assert_has;
@@ -17,16 +17,17 @@ pub fn without_cluster() -> Builder {
 
 /// The message of the failure, on one line.
 #[track_caller]
-fn failure_of(builder: Builder) -> String {
+pub fn failure_of(builder: Builder) -> String {
     let failure = builder.build().expect("a valid scenario").holds().expect_err("a guest fails");
-    Vec::from_iter(failure.to_string().split_whitespace()).join(" ")
+    Vec::from_iter(format!("{failure:#}").split_whitespace()).join(" ")
 }
 
 #[test]
 fn all_tasks_are_killed_and_paused_with_their_node() -> Result<(), ScenarioError> {
+    const BEATS: Shared<Vec<(u32, u128)>> = Shared::new("beats");
     async fn beat() {
         for number in 1..=u32::MAX {
-            shared(|beats: &mut Vec<(u32, u128)>| beats.push((number, now().as_millis())));
+            BEATS.with(|beats| beats.push((number, now().as_millis())));
             time::sleep(secs(2)).await;
         }
     }
@@ -36,7 +37,7 @@ fn all_tasks_are_killed_and_paused_with_their_node() -> Result<(), ScenarioError
         .step(kill("a").at(millis(2500)).lasting(secs(2)))
         .step(pause("a").at(millis(6200)).lasting(secs(3)))
         .final_check(|| {
-            let beats: Vec<(u32, u128)> = shared(std::mem::take);
+            let beats = BEATS.with(std::mem::take);
             assert_eq!(beats, [(1, 0), (2, 2000), (1, 4500), (2, 9200), (3, 11200)]);
         })
         .build()?
@@ -46,10 +47,11 @@ fn all_tasks_are_killed_and_paused_with_their_node() -> Result<(), ScenarioError
 
 #[test]
 fn only_a_graceful_stop_runs_destructors_with_any_effect() -> Result<(), ScenarioError> {
+    const FLUSHES: Shared<u32> = Shared::new("flushes");
     struct Flush;
     impl Drop for Flush {
         fn drop(&mut self) {
-            shared(|flushes: &mut u32| *flushes += 1);
+            FLUSHES.with(|flushes| *flushes += 1);
         }
     }
     async fn server() -> std::io::Result<()> {
@@ -64,7 +66,7 @@ fn only_a_graceful_stop_runs_destructors_with_any_effect() -> Result<(), Scenari
             .guest_server("a", server)
             .step(step.at(secs(1)).lasting(secs(1)))
             .expect(finally("a is up"))
-            .final_check(move || shared(|count: &mut u32| assert_eq!(*count, flushes)))
+            .final_check(move || FLUSHES.with(|count| assert_eq!(*count, flushes)))
             .build()?
             .assert_holds();
     }
@@ -88,7 +90,7 @@ fn every_kind_of_failure_is_a_violation_with_a_seed() {
                     time::sleep(secs(1)).await;
                 }
             }),
-            "a opens /lock",
+            "a open /lock: failed: No such file",
         ),
         (base().guest_server("a", || async {}).final_check(|| always(false, "paid")), "`paid`"),
         (base().guest_server("a", || async {}).final_check(|| Err("odd")), "check failed: odd"),
@@ -99,22 +101,47 @@ fn every_kind_of_failure_is_a_violation_with_a_seed() {
 }
 
 #[test]
-fn real_tokio_is_reported_with_the_fix() {
-    let base = without_cluster;
-    for builder in [
-        base().guest_server("a", || async { drop(tokio::spawn(async {})) }),
-        base().guest_server("a", || async { drop(tokio::task::spawn_blocking(|| ())) }),
-        base().guest_server("a", || tokio::time::sleep(secs(1))),
-        base().guest_server("a", || async {
-            drop(tokio::net::TcpListener::bind("127.0.0.1:0").await);
-        }),
-    ] {
-        assert_has(&failure_of(builder), &["FAIL", "madsim-", "rehearsal::guest::{net, fs}"]);
+fn tokio_runs_unmodified() -> Result<(), ScenarioError> {
+    async fn client() -> Result<(), task::JoinError> {
+        let started = time::Instant::now();
+        let mut tasks = task::JoinSet::new();
+        for number in [3, 1, 2] {
+            tasks.spawn(async move {
+                time::sleep(secs(number)).await;
+                task::spawn_blocking(move || number).await.expect("the closure does not panic")
+            });
+        }
+        assert_eq!(tasks.join_all().await, [1, 2, 3]);
+        task::LocalSet::new().run_until(async { task::spawn_local(async {}).await }).await?;
+        assert!(time::timeout(Duration::MAX, time::sleep(secs(1))).await.is_ok());
+        assert!(time::timeout_at(started + secs(5), pending::<()>()).await.is_err());
+        assert_eq!(started.elapsed().as_millis(), 5_000);
+        Ok(())
     }
-    let madsim = base().guest_server("a", || async {
-        drop(madsim::net::TcpListener::bind("0.0.0.0:80").await);
-    });
-    assert_has(&failure_of(madsim), &["FAIL", "which no fault reaches"]);
+    let builder = without_cluster().guest_client("a", client);
+    builder.step(kill("a").at(secs(6)).lasting(secs(1))).build()?.seeds(1..=3).assert_holds();
+    Ok(())
+}
+
+#[test]
+fn the_order_of_tasks_varies_with_the_seed() -> Result<(), ScenarioError> {
+    async fn client() -> std::io::Result<()> {
+        let listener = guest::net::TcpListener::bind("0.0.0.0:1").await?;
+        let mut tasks = task::JoinSet::new();
+        for point in ["first task won", "second task won"] {
+            let mut stream = guest::net::TcpStream::connect(listener.local_addr()?).await?;
+            tasks.spawn(async move {
+                time::sleep_until(time::Instant::now() + secs(1) - now()).await;
+                tokio::io::AsyncWriteExt::write_u8(&mut stream, 0).await.map(|()| point)
+            });
+        }
+        reached(tasks.join_all().await.remove(0)?);
+        Ok(())
+    }
+    let builder = without_cluster().guest_client("a", client);
+    let builder = builder.expect(sometimes("first task won")).expect(sometimes("second task won"));
+    builder.build()?.seeds(1..=40).assert_holds();
+    Ok(())
 }
 
 #[test]
@@ -187,15 +214,19 @@ fn a_run_that_does_not_repeat_says_where_it_diverged() {
         time::sleep(secs(3)).await;
         fs::write("id", STARTS.fetch_add(1, Ordering::Relaxed).to_string()).await
     });
-    assert_has(&failure_of(leaky), &["INCONCLUSIVE", "first 3.0000", "a writes \"0\"", "\"1\""]);
+    assert_has(
+        &failure_of(leaky),
+        &["INCONCLUSIVE", "first 3.0000", "a write /id: \"0\"", "\"1\""],
+    );
 }
 
 #[test]
 fn a_missing_sync_is_found_shrunk_and_replayed() -> Result<(), ScenarioError> {
+    const PROMISED: Shared<usize> = Shared::new("promised");
     async fn counter(syncs: bool) -> std::io::Result<()> {
         let mut count = fs::read("count").await.map_or(0, |bytes| bytes.len());
         tracing::info!(count, "recovered");
-        always(shared(|promised: &mut usize| *promised <= count), "the count is durable");
+        always(PROMISED.with(|promised| *promised <= count), "the count is durable");
         loop {
             count += 1;
             fs::write("new", vec![1; count]).await?;
@@ -204,7 +235,7 @@ fn a_missing_sync_is_found_shrunk_and_replayed() -> Result<(), ScenarioError> {
             }
             fs::rename("new", "count").await?;
             fs::File::open("/").await?.sync_all().await?;
-            shared(|promised: &mut usize| *promised = count);
+            PROMISED.with(|promised| *promised = count);
             time::sleep(secs(1)).await;
         }
     }
@@ -216,9 +247,10 @@ fn a_missing_sync_is_found_shrunk_and_replayed() -> Result<(), ScenarioError> {
     }
 
     let buggy = without_cluster().guest_server("a", || counter(false)).build()?;
-    let failure = buggy.clone().chaos().seeds(1..=30).holds().expect_err("the file is not synced");
+    assert!(buggy.clone().chaos().seeds(1..=30).holds().is_err_and(|failure| failure.is_broken()));
+    let failure = buggy.search().map(drop).expect_err("the file is not synced");
     assert_eq!(failure.shrunk_steps(), Some(1), "{failure}");
-    let text = failure.to_string();
+    let text = format!("{failure:#}");
     assert_has(&text, &["\nCause\n", "a: recovered count=0"]);
     let saved = crate::holds::path_after("Scenario:", &text);
     assert!(buggy.replay(saved)?.holds().is_err_and(|failure| failure.is_broken()));
@@ -235,7 +267,7 @@ fn shrinking_never_postpones_a_fault() -> Result<(), ScenarioError> {
         .step(pause("a").at(secs(1)).lasting(secs(1)))
         .step(kill("a").at(millis(9_700)).lasting(secs(1)))
         .build()?;
-    let text = scenario.holds().expect_err("the server starts again").to_string();
+    let text = format!("{:#}", scenario.holds().expect_err("the server starts again"));
     let shrunk = scenario.replay(crate::holds::path_after("Scenario:", &text))?;
     let killed_at = shrunk.run_unchecked()?[0].steps[0].at;
     assert!(secs(2) < killed_at && killed_at < millis(9_700), "{killed_at:?}");
@@ -244,22 +276,23 @@ fn shrinking_never_postpones_a_fault() -> Result<(), ScenarioError> {
 
 #[test]
 fn a_test_drives_guests() -> Result<(), ScenarioError> {
+    const TICKS: Shared<u32> = Shared::new("ticks");
     let ticker = || async {
         for _ in 0..10 {
             time::sleep(secs(1)).await;
-            shared(|ticks: &mut u32| *ticks += 1);
+            TICKS.with(|ticks| *ticks += 1);
         }
     };
     let scenario = without_cluster().guest_server("a", ticker).build()?;
     assert!(scenario.start(1).is_err());
     scenario.seeds(1..=2).drive(|sim| {
-        sim.step_until(|_| shared(|ticks: &mut u32| *ticks == 3))?;
+        sim.step_until(|_| TICKS.with(|ticks| *ticks == 3))?;
         assert_eq!(sim.now().as_millis(), 3_000);
         sim.kill("a")?;
         sim.run_for(secs(5))?;
         sim.start("a")?;
         sim.run_for(millis(1_500))?;
-        assert_eq!(shared(|ticks: &mut u32| *ticks), 4);
+        assert_eq!(TICKS.with(|ticks| *ticks), 4);
         Ok(())
     });
     Ok(())

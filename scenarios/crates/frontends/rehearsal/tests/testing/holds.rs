@@ -43,7 +43,7 @@ fn a_failure_shows_its_cause_and_replay_command() -> Result<(), ScenarioError> {
         .holds()
         .expect_err("there is no leader during the election");
     assert_has(
-        &failure.to_string(),
+        &format!("{failure:#}"),
         &[
             "FAIL  expects-too-much  seed 4  3 ZooKeeper servers\n",
             "never `not zk.quorum`",
@@ -53,7 +53,9 @@ fn a_failure_shows_its_cause_and_replay_command() -> Result<(), ScenarioError> {
             "REHEARSAL_SEED=4 cargo test holds::a_failure_shows_its_cause_and_replay_command\n",
         ],
     );
-    let text = failure.to_string();
+    let brief = failure.to_string();
+    assert!(brief.contains("never `not zk.quorum`") && !brief.contains("Scenario:"), "{brief}");
+    let text = format!("{failure:?}");
     let saved = Scenario::open(path_after("Scenario:", &text))?.run_unchecked()?;
     assert_eq!((saved[0].seed, saved[0].verdict), (4, Verdict::Fail));
     let report = std::fs::read_to_string(path_after("Report:", &text));

@@ -27,6 +27,43 @@ pub struct Contract {
     pub outputs: Vec<OutputContract>,
 }
 
+type Judge = dyn Fn(&[serde_json::Value], &[serde_json::Value]) -> Result<(), String> + Send + Sync;
+
+/// A Rust test's counterpart of the `check` command. It gets the inputs and the results.
+#[derive(Clone)]
+pub struct CheckClosure(pub std::sync::Arc<Judge>);
+
+impl CheckClosure {
+    /// The `check` command of a file that was saved from such a test. It gives no verdict.
+    pub const COMMAND: &str = "echo 'the check is in a Rust test; use Scenario::replay'; exit 2";
+}
+
+impl super::ResultOptions {
+    /// Makes `check` judge the results, after the closures and besides the command that do already.
+    pub fn add_check(&mut self, check: &CheckClosure) {
+        let (earlier, check) = (self.check_closure.take(), check.clone());
+        self.check_closure = Some(CheckClosure(std::sync::Arc::new(move |inputs, results| {
+            earlier.iter().chain([&check]).try_for_each(|check| check.0(inputs, results))
+        })));
+        let contract = self.contract.get_or_insert_default();
+        contract.check.get_or_insert(CheckClosure::COMMAND.to_owned());
+    }
+}
+
+impl fmt::Debug for CheckClosure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("CheckClosure")
+    }
+}
+
+impl PartialEq for CheckClosure {
+    fn eq(&self, other: &Self) -> bool {
+        std::sync::Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for CheckClosure {}
+
 /// How the results in one output are read and compared.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutputContract {

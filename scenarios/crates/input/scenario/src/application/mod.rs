@@ -136,6 +136,9 @@ pub struct ResultOptions {
     pub commands: Vec<String>,
     /// `None` until the user states a contract, even an empty one.
     pub contract: Option<Contract>,
+    /// Judges the results as the contract's `check` command does.
+    #[serde(skip)]
+    pub check_closure: Option<contract::CheckClosure>,
     pub id_location: Option<IdLocation>,
     pub is_exactly_once: bool,
     pub is_in_order: bool,
@@ -234,6 +237,7 @@ impl Application {
                 is_transactional: false,
             },
             results: ResultOptions {
+                check_closure: None,
                 output: None,
                 dead_letters: None,
                 other_topics: None,

@@ -3,7 +3,7 @@
 use cluster::RestartPolicy;
 
 use super::support::setters;
-use crate::application::contract::Contract;
+use crate::application::contract::{CheckClosure, Contract};
 use crate::application::io::{CallFault, Sample};
 use crate::application::{self, IdLocation};
 use crate::syntax::time::TimeSpan;
@@ -122,8 +122,6 @@ impl Application {
         /// Shell commands that print one result per line, such as the rows of a table.
         results(commands: impl IntoIterator<Item = impl Into<String>>)
             => 0.results.commands = strings(commands);
-        /// What the results must be, where that differs from the strict default.
-        contract(contract: Contract) => 0.results.contract = Some(contract);
         /// The number of input records. The run ends when all records and all steps are complete.
         records(count: u64) => 0.input.records = Some(count);
         /// The number of input records per second.
@@ -150,5 +148,32 @@ impl Application {
         sends(count: u64) => 0.results.sends = Some(count);
         /// How long the application may go without progress after the faults have ended.
         recovers_within(span: impl Into<TimeSpan>) => 0.results.recovers_within = span.into().0;
+    }
+}
+
+impl Application {
+    /// What the results must be, where that differs from the strict default.
+    pub fn contract(mut self, mut contract: Contract) -> Self {
+        if self.0.results.check_closure.is_some() {
+            contract.check.get_or_insert(CheckClosure::COMMAND.to_owned());
+        }
+        self.0.results.contract = Some(contract);
+        self
+    }
+
+    /// Judges the results with `check`, instead of comparing them with a run without faults. It
+    /// gets the `inputs` and the `results` that a contract's `check` command reads as JSON.
+    ///
+    /// Return an error instead of panicking: `check` is also called during a run, and with damaged
+    /// results that it must reject.
+    pub fn check(
+        mut self,
+        check: impl Fn(&[serde_json::Value], &[serde_json::Value]) -> Result<(), String>
+        + Send
+        + Sync
+        + 'static,
+    ) -> Self {
+        self.0.results.add_check(&CheckClosure(std::sync::Arc::new(check)));
+        self
     }
 }

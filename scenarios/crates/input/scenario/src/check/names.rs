@@ -9,10 +9,10 @@ use kafka_wire::release::KafkaRelease;
 use kafka_wire::topic_names;
 use machine::{SortedMap, SortedSet};
 use report::diagnostic_code::ScenarioCode::{
-    ConflictingValues, DuplicateName, InvalidClient, InvalidConfigValue, InvalidName, NoBrokers,
-    NoSession, NoVictims, NodeOnTwoHosts, NotABroker, OutOfRange, TooFewNodes, TooManyReplicas,
-    UnavailableFeature, UnknownBroker, UnknownClient, UnknownHost, UnknownNode, UnknownPartition,
-    UnknownState, UnknownStep, UnknownTopic, WrongWorkload,
+    ConflictingValues, DuplicateName, InvalidClient, InvalidConfigValue, InvalidName, InvalidValue,
+    NoBrokers, NoSession, NoVictims, NodeOnTwoHosts, NotABroker, OutOfRange, TooFewNodes,
+    TooManyReplicas, UnavailableFeature, UnknownBroker, UnknownClient, UnknownHost, UnknownNode,
+    UnknownPartition, UnknownState, UnknownStep, UnknownTopic, WrongWorkload,
 };
 
 use crate::Scenario;
@@ -26,6 +26,7 @@ use crate::expression::selector::{
 use crate::syntax::file_context::{FileContext, Located, Span};
 use crate::syntax::lexer::RESERVED;
 use crate::timeline::admin::AdminToolCommand;
+use crate::timeline::coverage_points::COVERAGE_POINTS;
 use crate::timeline::request::DefaultSenders;
 use crate::timeline::step::StepTime;
 
@@ -451,6 +452,18 @@ pub fn check(
         scenario.clients.iter().map(|client| &client.id).chain(&programs).collect();
     check_ids(IdKind::Client, &clients, cx);
     check_ids(IdKind::Step, &scenario.steps.iter().map(|step| &step.id).collect::<Vec<_>>(), cx);
+
+    // Guests have coverage points of their own.
+    for step in declared.steps.iter().filter(|_| scenario.guests.is_empty()) {
+        if let StepTime::CoveragePoint { name, .. } = &step.when
+            && !COVERAGE_POINTS.contains(&name.as_str())
+        {
+            let message = format!("unknown coverage point `{}`", name.value);
+            let report =
+                || cx.error(InvalidValue, &name.span, message).suggest(name, COVERAGE_POINTS);
+            cx.about(|| format!("step `{}`", step.id), || _ = report());
+        }
+    }
 
     let names = cluster.map(|cluster| ScenarioNames::new(scenario, cluster));
     if let (Some(names), Some(cluster)) = (&names, cluster) {

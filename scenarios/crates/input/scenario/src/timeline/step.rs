@@ -6,7 +6,7 @@ use kafka_proxy::{Moment, RequestFault};
 use kafka_wire::error;
 use machine::{Duration, Instant};
 use report::diagnostic_code::ScenarioCode::{
-    CannotBeUndone, InvalidValue, NoTrigger, OutOfRange, TwoTriggers, UnknownKey,
+    CannotBeUndone, NoTrigger, OutOfRange, TwoTriggers, UnknownKey,
 };
 use serde_json::Value as Json;
 
@@ -16,7 +16,6 @@ use crate::syntax::table_reader::{TableReader, describe};
 use crate::syntax::table_writer::{Table, Value};
 use crate::syntax::time::{self, Anchor, TimePoint, Window};
 use crate::timeline::action::{Action, ActionKind};
-use crate::timeline::coverage_points::COVERAGE_POINTS;
 use crate::timeline::request::{self, RequestEntry};
 use crate::timeline::verbs::{self, VERBS};
 
@@ -180,11 +179,8 @@ pub(crate) fn check(step: &StepEntry, fields: &TableReader<'_>) {
         StepTime::Every { period, .. } => {
             check_period(period, fields);
         }
-        StepTime::CoveragePoint { name, .. } => {
-            known_point(name.clone(), fields);
-        }
         StepTime::Request { request, .. } => request::check(request, fields),
-        StepTime::At(_) | StepTime::Condition { .. } => {}
+        StepTime::At(_) | StepTime::Condition { .. } | StepTime::CoveragePoint { .. } => {}
     }
     let ActionKind::Request { fault, .. } = step.action.kind else { return };
     match &step.when {
@@ -353,7 +349,7 @@ impl TimeKeys {
             "on" => {
                 let from = fixed_start(self.starting, key, fields)?;
                 let window = from..self.within.map_or(Instant::NEVER, |within| from + within);
-                StepTime::CoveragePoint { name: known_point(self.on?, fields)?, window, after }
+                StepTime::CoveragePoint { name: self.on?, window, after }
             }
             "request" | "response" => {
                 let mut request = self.request?;
@@ -384,15 +380,6 @@ fn fixed_start(
         return None;
     }
     Some(Instant::from_micros(point.at(0)))
-}
-
-fn known_point(name: Located<String>, fields: &TableReader<'_>) -> Option<Located<String>> {
-    if COVERAGE_POINTS.contains(&name.as_str()) {
-        return Some(name);
-    }
-    let message = format!("unknown coverage point `{}`", name.value);
-    fields.cx.error(InvalidValue, &name.span, message).suggest(&name, COVERAGE_POINTS);
-    None
 }
 
 /// `number` is the step's position in the timeline, counting from 1.

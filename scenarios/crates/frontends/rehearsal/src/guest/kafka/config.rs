@@ -2,7 +2,7 @@
 
 use kafka_client::{ClientConfig, ClientKind, GroupMembershipConfig, GroupProtocol, KafkaError};
 use kafka_wire::release::KafkaRelease;
-use machine::{Duration, SortedMap, SortedSet};
+use machine::{Duration, SortedSet};
 use scenario::Diagnostic;
 use scenario::client::{Acks, ConsumerWorkload, ProducerWorkload};
 use scenario::client_properties::ClientProperties;
@@ -14,10 +14,6 @@ const AUTO_COMMIT: &str = "enable.auto.commit";
 /// The producer properties that only the scenario's own clients support.
 const ONLY_FOR_WORKLOADS: [&str; 4] =
     ["batch.size", "buffer.memory", "transaction.timeout.ms", "transactional.id"];
-
-/// The topic of each consumer group of the run's guests.
-#[derive(Default)]
-struct GroupTopics(SortedMap<String, String>);
 
 pub(super) fn producer(
     topic: &str,
@@ -62,8 +58,9 @@ pub(super) fn consumer(
         (Some("true"), None) => return Err(invalid("`enable.auto.commit` requires `group.id`")),
         (Some(_), _) => return Err(invalid("`enable.auto.commit` must be `true` or `false`")),
     }
-    if let Some(group) = &config.group {
-        check_group(group, topic, release)?;
+    match &config.group {
+        Some(group) => check_group(group, topic, release)?,
+        None => drop(::guest::subscribe(topic, None)),
     }
     client(ClientKind::Consumer(config), properties, release)
 }
@@ -89,9 +86,7 @@ fn check_group(
     }
 
     // The assignors assume that all members subscribe to the same topic.
-    let first = ::guest::shared(|topics: &mut GroupTopics| {
-        topics.0.entry(id.clone()).or_insert(topic.to_owned()).clone()
-    });
+    let first = ::guest::subscribe(topic, Some(&id));
     if first != topic {
         return Err(invalid(format!("group `{id}` consumes `{first}`; use one group per topic")));
     }

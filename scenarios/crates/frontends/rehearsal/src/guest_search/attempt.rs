@@ -1,0 +1,154 @@
+//! The faults that the search tries at one call of a guest, their order, and their steps.
+
+use machine::{Duration, Instant};
+use scenario::build::{
+    Step, fail_syncs, fail_writes, isolate, kill, pause, power_loss, start, time_of,
+};
+use world::guests::{CallPoint, Visit};
+
+/// A brief fault lasts this part of the `duration`.
+const BRIEF_FAULT_DIVISOR: u64 = 50;
+/// The calls that a guest makes this soon after its first are tried later than the others.
+const START_UP: Duration = Duration::from_millis(20);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fault {
+    Kill,
+    PowerLoss,
+    Pause,
+    Isolate,
+    FailWrites,
+    FailSyncs,
+}
+
+/// The order of the attempts. The faults that find most bugs come first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Round {
+    CrashAfter,
+    FailedCall,
+    SecondCrash,
+    CrashAtOtherVisits,
+    CrashBefore,
+    Pause,
+}
+
+/// One run of the search.
+#[derive(Clone)]
+pub(super) struct Attempt {
+    pub round: Round,
+    /// The steps of the fault that makes the guest reach the point. Empty if it needs none.
+    pub earlier: Vec<Step>,
+    pub point: CallPoint,
+    visit: Visit,
+    fault: Fault,
+    /// Whether the fault lasts until half of the `duration`, so that others have to take over.
+    is_long: bool,
+}
+
+pub(super) fn brief(duration: Duration) -> Duration {
+    Duration::from_millis((duration.as_millis() / BRIEF_FAULT_DIVISOR).max(1))
+}
+
+/// All faults end by this time, so that the workload can finish.
+pub(super) fn healed_at(duration: Duration) -> Instant {
+    Instant::ZERO + duration.divided_by(2)
+}
+
+pub(super) fn describe(point: &CallPoint) -> String {
+    let recovery = if point.is_in_recovery { " in its recovery" } else { "" };
+    format!("{}{recovery} ({}:{})", point.name, point.place.file(), point.place.line())
+}
+
+impl Attempt {
+    /// The attempts at one of the `points` of a run that had the steps `earlier`.
+    pub fn all_at(point: &CallPoint, points: &[CallPoint], earlier: &[Step]) -> Vec<Self> {
+        let Some((typical, others)) = point.visits.split_first() else { return Vec::new() };
+        let own = points.iter().filter(|other| other.guest == point.guest);
+        let has_files = own.clone().any(|other| other.is_disk_call);
+        let started_at = own.flat_map(|other| &other.visits).map(|visit| visit.at).min();
+        // Just after its first start, a guest has nothing to lose.
+        let is_at_start = started_at.is_some_and(|at| typical.at < at + START_UP);
+
+        let brief = |round, fault| Self {
+            round: match round {
+                Round::CrashAfter if !earlier.is_empty() => Round::SecondCrash,
+                _ if !earlier.is_empty() || is_at_start => round.max(Round::CrashBefore),
+                _ => round,
+            },
+            earlier: earlier.to_vec(),
+            point: point.clone(),
+            visit: typical.clone(),
+            fault,
+            is_long: false,
+        };
+        let long = |round, fault| Self { is_long: true, ..brief(round, fault) };
+
+        let crash = if has_files { Fault::PowerLoss } else { Fault::Kill };
+        let mut attempts = vec![long(Round::Pause, Fault::Pause)];
+        if point.is_before {
+            attempts.push(brief(Round::CrashBefore, crash));
+            attempts.extend(match point.operation {
+                _ if !point.is_disk_call => Some(long(Round::FailedCall, Fault::Isolate)),
+                "read" => None,
+                "sync" => Some(brief(Round::FailedCall, Fault::FailSyncs)),
+                _ => Some(brief(Round::FailedCall, Fault::FailWrites)),
+            });
+            return attempts;
+        }
+
+        attempts.push(brief(Round::CrashAfter, crash));
+        // A power loss may undo the very change that a kill leaves half done.
+        let second_crash = if point.is_disk_call { Fault::Kill } else { crash };
+        attempts
+            .push(Self { is_long: !point.is_disk_call, ..brief(Round::CrashAfter, second_crash) });
+        for visit in others.iter().cloned() {
+            attempts.push(Self { visit, ..brief(Round::CrashAtOtherVisits, second_crash) });
+        }
+        attempts
+    }
+
+    /// The id of the step that waits for the point.
+    pub fn id(&self) -> &'static str {
+        if self.earlier.is_empty() { "searched-fault" } else { "second-searched-fault" }
+    }
+
+    /// The steps of this attempt's own fault.
+    pub fn steps(&self, duration: Duration) -> Vec<Step> {
+        let guest = &*self.point.guest;
+        let Visit { at, point } = &self.visit;
+        let room = healed_at(duration).duration_since(*at);
+        let brief = brief(duration).min(room.divided_by(2)).max(Duration::from_micros(1));
+
+        let fault = match self.fault {
+            Fault::Kill => kill(guest),
+            Fault::PowerLoss => power_loss(guest),
+            Fault::Pause => pause(guest),
+            Fault::Isolate => isolate(guest),
+            Fault::FailWrites => fail_writes(guest),
+            Fault::FailSyncs => fail_syncs(guest),
+        };
+        let fault = fault.id(self.id()).on(point).starting(at.duration_since(Instant::ZERO));
+        let mut steps = vec![fault.within(room).lasting(if self.is_long { room } else { brief })];
+        if let Fault::FailWrites | Fault::FailSyncs = self.fault {
+            // Data whose error was ignored is only missed after a crash. The guest may also have
+            // exited by then.
+            let repaired = time_of(self.id()) + brief;
+            let id = |name| format!("{name}-after-{}", self.id());
+            steps.push(power_loss(guest).id(&id("crash")).at(repaired.clone()));
+            steps.push(start(guest).id(&id("start")).at(repaired + brief).general());
+        }
+        steps.into_iter().map(|step| step.best_effort(true)).collect()
+    }
+
+    pub fn title(&self) -> String {
+        let fault = match self.fault {
+            Fault::Kill => "kill",
+            Fault::PowerLoss => "power off",
+            Fault::Pause => "pause",
+            Fault::Isolate => "isolate",
+            Fault::FailWrites => "fail the writes of",
+            Fault::FailSyncs => "fail the syncs of",
+        };
+        format!("{fault} {}", describe(&self.point))
+    }
+}

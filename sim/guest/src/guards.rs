@@ -1,0 +1,170 @@
+//! Fails the run if a guest uses the real machine, which no fault reaches and no seed controls.
+//!
+//! As madsim does for the clock, this defines functions of the C library in the test binary. Outside
+//! a guest they call the original.
+
+#![expect(unsafe_code, reason = "these functions replace those of the C library")]
+
+use std::cell::Cell;
+use std::ffi::{CStr, c_char, c_int, c_void};
+use std::sync::atomic::{AtomicPtr, Ordering};
+
+use crate::process::ProcessId;
+use crate::state::{RunState, fail};
+
+thread_local! {
+    /// Whether this thread is running a guest's code. It has no destructor, so it can be read at any
+    /// time.
+    static IS_IN_GUEST: Cell<bool> = const { Cell::new(false) };
+    static MAY_START_THREAD: Cell<bool> = const { Cell::new(false) };
+    static REFUSALS: Cell<u32> = const { Cell::new(0) };
+}
+
+pub(crate) fn set_in_guest(is_in_guest: bool) {
+    IS_IN_GUEST.set(is_in_guest);
+}
+
+pub(crate) fn is_in_guest() -> bool {
+    IS_IN_GUEST.get()
+}
+
+/// Fails the run. A guest that retries without waiting would keep it from ever ending.
+fn refuse(function: &str, what: &str) {
+    const REFUSALS_MAX: u32 = 10_000;
+    match REFUSALS.replace(REFUSALS.get() + 1) {
+        0 => fail(ProcessId::try_current(), function, what),
+        REFUSALS_MAX => RunState::with(|run| run.progress.fail_test_binary(what)),
+        _ => {}
+    }
+}
+
+/// Lets the guest start one thread, which the executor controls.
+pub(crate) fn allow_next_thread() {
+    MAY_START_THREAD.set(true);
+}
+
+const USE_APPLICATION: &str =
+    "To test code that needs this, such as `rdkafka`, run it as an `application`";
+
+/// Defines a function that returns `$refusal` in a guest if `$misuse` describes what it has done.
+macro_rules! guard {
+    ($(#[$cfg:meta])* $name:ident($($argument:ident: $type:ty),* $(,)?) -> $refusal:expr,
+        $misuse:expr) => {
+        $(#[$cfg])*
+        #[unsafe(no_mangle)]
+        unsafe extern "C" fn $name($($argument: $type),*) -> c_int {
+            if IS_IN_GUEST.get() && let Some(what) = $misuse {
+                refuse(stringify!($name), &what);
+                errno::set_errno(errno::Errno(libc::EPERM));
+                return $refusal;
+            }
+            static ORIGINAL: AtomicPtr<c_void> = AtomicPtr::new(std::ptr::null_mut());
+            let address = original(&ORIGINAL, concat!(stringify!($name), "\0"));
+            // SAFETY: the original has this signature, and gets the caller's arguments.
+            unsafe {
+                type Function = unsafe extern "C" fn($($type),*) -> c_int;
+                std::mem::transmute::<*mut c_void, Function>(address)($($argument),*)
+            }
+        }
+    };
+}
+
+/// The address of the C library's function. `name` ends with a null byte.
+fn original(cache: &AtomicPtr<c_void>, name: &str) -> *mut c_void {
+    // A lock could be held by another thread at the time of a `fork`.
+    let mut address = cache.load(Ordering::Relaxed);
+    if address.is_null() {
+        // SAFETY: the name is a C string.
+        address = unsafe { libc::dlsym(libc::RTLD_NEXT, name.as_ptr().cast()) };
+        assert!(!address.is_null(), "the C library has `{name}`");
+        cache.store(address, Ordering::Relaxed);
+    }
+    address
+}
+
+type Text = *const c_char;
+type Opaque = *mut c_void;
+
+fn changes_file(path: Text) -> Option<String> {
+    // SAFETY: the callers of all these functions pass a C string.
+    let path = unsafe { CStr::from_ptr(path) }.to_string_lossy();
+    Some(format!(
+        "tried to change `{path}` on the real disk, which no fault reaches. Use \
+         `rehearsal::guest::fs`"
+    ))
+}
+
+fn uses_network() -> Option<String> {
+    Some(
+        "tried to use the real network, which no fault reaches. Use `rehearsal::guest::net`".into(),
+    )
+}
+
+fn sleeps() -> Option<String> {
+    Some("slept in real time, which stops the simulated clock. Use `tokio::time::sleep`".to_owned())
+}
+
+fn starts_program() -> Option<String> {
+    Some(format!("tried to start a program, which no seed controls. {USE_APPLICATION}"))
+}
+
+fn starts_thread() -> Option<String> {
+    if MAY_START_THREAD.take() {
+        return None;
+    }
+    Some(format!("tried to start a thread, which no seed controls. {USE_APPLICATION}"))
+}
+
+// On Linux, a variadic argument is passed like a fixed one.
+guard!(#[cfg(all(target_os = "linux", target_env = "gnu"))]
+    open64(path: Text, flags: c_int, mode: libc::mode_t) -> -1,
+    changes_file(path).filter(|_| flags & libc::O_ACCMODE != libc::O_RDONLY));
+guard!(mkdir(path: Text, mode: libc::mode_t) -> -1, changes_file(path));
+guard!(rename(from: Text, to: Text) -> -1, changes_file(from));
+guard!(unlink(path: Text) -> -1, changes_file(path));
+guard!(unlinkat(directory: c_int, path: Text, flags: c_int) -> -1, changes_file(path));
+guard!(rmdir(path: Text) -> -1, changes_file(path));
+guard!(symlink(target: Text, path: Text) -> -1, changes_file(path));
+
+guard!(socket(domain: c_int, kind: c_int, protocol: c_int) -> -1, uses_network());
+guard!(
+    getaddrinfo(host: Text, service: Text, hints: Opaque, result: Opaque) -> libc::EAI_FAIL,
+    uses_network()
+);
+
+guard!(nanosleep(time: Opaque, left: Opaque) -> 0, sleeps());
+guard!(#[cfg(target_os = "linux")]
+    clock_nanosleep(clock: libc::clockid_t, flags: c_int, time: Opaque, left: Opaque) -> 0,
+    sleeps());
+
+guard!(
+    pthread_create(thread: Opaque, options: Opaque, main: Opaque, argument: Opaque) -> libc::EPERM,
+    starts_thread()
+);
+guard!(
+    posix_spawnp(
+        id: Opaque,
+        file: Text,
+        files: Opaque,
+        options: Opaque,
+        arguments: Opaque,
+        environment: Opaque,
+    ) -> libc::EPERM,
+    starts_program()
+);
+guard!(fork() -> -1, starts_program());
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn exit(code: c_int) -> ! {
+    if IS_IN_GUEST.get() {
+        let what = format!(
+            "called `process::exit({code})`, which ends the test binary. Return from its main \
+             function instead"
+        );
+        RunState::with(|run| run.progress.fail_test_binary(&what));
+    }
+    static ORIGINAL: AtomicPtr<c_void> = AtomicPtr::new(std::ptr::null_mut());
+    let address = original(&ORIGINAL, "exit\0");
+    // SAFETY: the original has this signature.
+    unsafe { std::mem::transmute::<*mut c_void, unsafe extern "C" fn(c_int) -> !>(address)(code) }
+}
