@@ -52,9 +52,11 @@ pub(crate) fn install_panic_hook() {
                 Some((_, what)) => format!("{what} ({place})"),
                 None => format!("panicked: {panic}"),
             };
-            // A server may also give up on a disk error by unwrapping it.
-            let is_disk_error = panic.message.contains(machine::DiskError::Io.text());
-            if !(is_disk_error && process.with(|it| it.exit_after_disk_error(&panic.message))) {
+            // A server may also give up on a disk error by unwrapping it. In a spawned task, that
+            // would leave the process running with whatever the task had half done.
+            let gives_up = panic.message.contains(machine::DiskError::Io.text())
+                && process.with(|it| it.main_task == tokio::task::try_id());
+            if !(gives_up && process.with(|it| it.exit_after_disk_error(&panic.message))) {
                 fail(Some(process), place, &what);
             }
         }));

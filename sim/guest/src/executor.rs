@@ -9,9 +9,7 @@ use machine::Instant;
 use madsim::runtime::Runtime;
 use madsim::time::TimeHandle;
 use tracing::Dispatch;
-use world::guests::{
-    GuestExecutor, GuestProcess, GuestPrograms, GuestRun, GuestSetup, Subscription,
-};
+use world::guests::{GuestExecutor, GuestProcess, GuestPrograms, GuestRun, GuestSetup, UsedTopic};
 use world::{CALENDAR_START, NodeId};
 
 use crate::diagnostics::{self, GuestSubscriber};
@@ -265,8 +263,8 @@ impl GuestExecutor for Executor {
         })
     }
 
-    fn subscriptions(&self) -> Vec<Subscription> {
-        RunState::with(|state| state.subscriptions.borrow().iter().cloned().collect())
+    fn used_topics(&self) -> Vec<UsedTopic> {
+        RunState::with(|state| state.used_topics.borrow().iter().cloned().collect())
     }
 }
 

@@ -1,9 +1,10 @@
 //! Files on the calling guest's simulated disk, with the names and signatures of `tokio::fs`.
 //!
 //! The disk starts empty, and relative paths start at `/`. Files survive a kill. A power loss keeps
-//! what was synced or is older than about 30 s, and a random prefix of each file's other writes.
-//! After a `torn_tail` step, the last of them may be damaged. As on ext4, any completed sync also
-//! makes earlier creations and renames durable, unless there was a `lose_renames` step.
+//! the names of files, and only the data that was synced or is older than about 30 s. After a
+//! `torn_tail` step, it keeps a random prefix of the other changes, and damages each last append.
+//! After a `lose_renames` step, it reverts the renames and removals in unsynced directories. Until
+//! then, as on ext4, any completed sync makes them durable.
 //!
 //! Every function fails like its counterpart if a path is missing, or the disk is full or broken.
 //! Unlike on Linux, a file that is removed or replaced while it is open can no longer be used.
@@ -635,7 +636,12 @@ impl AsyncWrite for File {
                 file.position = disk.len(&file.path)?;
             }
             extend(&file.path, file.position, disk)?;
-            disk.write(&file.path, file.position, &copy)?;
+            // Only an append can be torn.
+            if file.position == disk.len(&file.path)? {
+                disk.append(&file.path, &copy)?;
+            } else {
+                disk.write(&file.path, file.position, &copy)?;
+            }
             file.position += copy.len() as u64;
             Ok(())
         }));

@@ -131,7 +131,7 @@ impl Process {
             let entries = journal.len();
             if let Action::Call { result, .. } = &mut journal[index].action {
                 *result = returned.map_or(CallResult::Empty, |(point, description)| {
-                    let visit = Visit { at: run.now.get(), point };
+                    let visit = Visit { at: run.now.get(), point, has_unsynced_rename: false };
                     CallResult::Returned { visit, description, entries }
                 });
             }
@@ -186,12 +186,23 @@ impl Journal {
     pub fn call_points(&self, until: Instant) -> Vec<CallPoint> {
         let mut points = Points::default();
         let mut previous = BTreeMap::new();
+        let mut renames = BTreeMap::new();
         for entry in self.0.iter().filter(|entry| entry.is_shown()) {
             let context = previous.insert(entry.process, entry.context());
             let Action::Call { call, point_before, result } = &entry.action else { continue };
-            let before = point_before.clone().map(|point| (true, Visit { at: entry.at, point }));
+            let renamed: &mut bool = renames.entry(entry.process).or_default();
+            let before = point_before
+                .clone()
+                .map(|point| (true, Visit { at: entry.at, point, has_unsynced_rename: *renamed }));
             let after = match result {
-                CallResult::Returned { visit, .. } => Some((false, visit.clone())),
+                CallResult::Returned { visit, .. } => {
+                    *renamed = match call.operation {
+                        "rename" | "remove" | "rmdir" => true,
+                        "sync" => false,
+                        _ => *renamed,
+                    };
+                    Some((false, Visit { has_unsynced_rename: *renamed, ..visit.clone() }))
+                }
                 CallResult::Pending | CallResult::Empty => None,
             };
             for (is_before, visit) in before.into_iter().chain(after) {
@@ -254,8 +265,9 @@ impl Points {
 /// The visits of one point.
 #[derive(Default)]
 struct Visits {
-    /// By the previous action, and by the number of earlier visits at the same time.
-    by_context: BTreeMap<(Option<Context>, usize), Vec<Visit>>,
+    /// By the previous action, the number of earlier visits at the same time, and whether a rename
+    /// is at risk.
+    by_context: BTreeMap<(Option<Context>, usize, bool), Vec<Visit>>,
     /// The time of the last visit, and the number of visits at that time.
     last: Option<(Instant, usize)>,
 }
@@ -264,7 +276,8 @@ impl Visits {
     fn add(&mut self, context: Option<Context>, visit: Visit) {
         let ordinal = self.last.filter(|(at, _)| *at == visit.at).map_or(0, |(_, count)| count) + 1;
         self.last = Some((visit.at, ordinal));
-        self.by_context.entry((context, ordinal.min(ORDINAL_MAX))).or_default().push(visit);
+        let key = (context, ordinal.min(ORDINAL_MAX), visit.has_unsynced_rename);
+        self.by_context.entry(key).or_default().push(visit);
     }
 
     /// The median visit of the most frequent context and of the rarest ones, and then the first.

@@ -45,7 +45,7 @@ pub use madsim::rand;
 pub use programs::{GuestResult, Programs, Role};
 pub use shared::Shared;
 pub use state::{
-    always, bootstrap_servers, finished_at, kafka_version, name, now, reached, subscribe,
-    wall_clock, workload_groups, zookeeper_connect,
+    always, bootstrap_servers, finished_at, kafka_version, name, now, produce_to, reached,
+    subscribe, wall_clock, workload_groups, zookeeper_connect,
 };
 pub use tokio::{task, time};

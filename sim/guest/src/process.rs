@@ -52,6 +52,8 @@ pub(crate) struct Process {
     /// When the program returned successfully.
     pub finished_at: Option<std::time::Duration>,
     pub has_read_wall_clock: bool,
+    /// The task of the program itself, once it has been spawned.
+    pub main_task: Option<tokio::task::Id>,
     /// Whether the journal has the end of the process.
     pub has_noted_end: bool,
     /// Whether the executor still has to wake the node for `requests`.
@@ -276,6 +278,7 @@ impl ProcessMachine {
                 stop_waiters: Waiters::default(),
                 finished_at: None,
                 has_read_wall_clock: false,
+                main_task: None,
                 has_noted_end: false,
                 needs_wake: false,
                 requests: VecDeque::new(),

@@ -117,7 +117,8 @@ impl ProcessRuntime {
 
         let event_loop = builder.build_local_event_loop(LocalOptions::default());
         let event_loop = event_loop.expect("a runtime without I/O needs no resources");
-        event_loop.spawn_local(run_program(id, program));
+        let main_task = event_loop.spawn_local(run_program(id, program)).id();
+        id.with(|process| process.main_task = Some(main_task));
         Self { id, blocking_turns, has_blocking_thread, event_loop }
     }
 

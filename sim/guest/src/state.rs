@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime};
 
 use machine::Instant;
 use world::NodeId;
-use world::guests::{AwaitedPoint, GuestEvent, GuestSetup, Subscription};
+use world::guests::{AwaitedPoint, GuestEvent, GuestSetup, UsedTopic};
 
 use crate::journal::{self, Entry};
 use crate::process::{Process, ProcessId};
@@ -33,7 +33,7 @@ pub(crate) struct RunState {
     pub awaited_points: RefCell<Vec<AwaitedPoint>>,
     /// `None` unless the run is being recorded.
     pub journal: RefCell<Option<Vec<Entry>>>,
-    pub subscriptions: RefCell<BTreeSet<Subscription>>,
+    pub used_topics: RefCell<BTreeSet<UsedTopic>>,
     /// The topic of each consumer group.
     group_topics: RefCell<BTreeMap<String, String>>,
     /// A `Mutex` with the value of each [`crate::Shared`].
@@ -50,7 +50,7 @@ impl RunState {
             events: RefCell::default(),
             awaited_points: RefCell::new(setup.awaited_points.clone()),
             journal: RefCell::new(journal::IS_RECORDED.get().then(Vec::new)),
-            subscriptions: RefCell::default(),
+            used_topics: RefCell::default(),
             group_topics: RefCell::default(),
             shared: RefCell::default(),
             setup,
@@ -178,12 +178,19 @@ pub fn workload_groups() -> Vec<String> {
 /// group consumes.
 #[track_caller]
 pub fn subscribe(topic: &str, group: Option<&str>) -> String {
-    let subscription = Subscription { guest: name(), topic: topic.to_owned() };
+    let subscription = UsedTopic { guest: name(), topic: topic.to_owned(), is_consumed: true };
     RunState::with(|run| {
-        run.subscriptions.borrow_mut().insert(subscription);
+        run.used_topics.borrow_mut().insert(subscription);
         let Some(group) = group else { return topic.to_owned() };
         run.group_topics.borrow_mut().entry(group.to_owned()).or_insert(topic.to_owned()).clone()
     })
+}
+
+/// Records that the calling guest has a producer for a topic.
+#[track_caller]
+pub fn produce_to(topic: &str) {
+    let used = UsedTopic { guest: name(), topic: topic.to_owned(), is_consumed: false };
+    RunState::with(|run| run.used_topics.borrow_mut().insert(used));
 }
 
 /// Fails the run unless `condition` is true. The report names the property.

@@ -1,6 +1,6 @@
 //! The library that is preloaded into a program to run it on a simulated clock.
 //!
-//! This is the only crate with `unsafe` code. It is compiled twice: `build.rs` builds `runtime` as
+//! This crate has most of the `unsafe` code. It is compiled twice: `build.rs` builds `runtime` as
 //! a shared object, and the regular crate embeds that object for [`inject`]. The runtime uses
 //! [`protocol`] to talk to its *supervisor*, the process that started the program.
 //!

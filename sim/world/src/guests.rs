@@ -113,15 +113,19 @@ pub struct Visit {
     /// The coverage point. It ends with a number, such as `(2)`, unless this is the first visit at
     /// this time.
     pub point: String,
+    /// Whether the process has renamed or removed a file since its last sync.
+    pub has_unsynced_rename: bool,
 }
 
-/// A topic that a guest has consumed.
+/// A topic that a guest has consumed, or for which it has created a producer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Subscription {
+pub struct UsedTopic {
     /// The name of the guest.
     pub guest: String,
     /// The name of the topic.
     pub topic: String,
+    /// Whether the guest consumes it.
+    pub is_consumed: bool,
 }
 
 /// The code of a scenario's guests.
@@ -152,8 +156,8 @@ pub trait GuestExecutor {
     /// Whether any guest has used its simulated disk.
     fn has_used_disk(&self) -> bool;
 
-    /// The subscriptions of the guests' consumers.
-    fn subscriptions(&self) -> Vec<Subscription>;
+    /// The used_topics of the guests' consumers.
+    fn used_topics(&self) -> Vec<UsedTopic>;
 }
 
 /// The executor's handle to a run.

@@ -127,6 +127,13 @@ impl<M: Machine> World<M> {
         self.state.tcp.half_closing_nodes.push(node.0);
     }
 
+    /// Makes a missing sync fail on every seed: a power loss keeps the node's directory operations,
+    /// and discards all unsynced data. With torn tails, both are random again, but a tear is certain.
+    pub fn assume_worst_power_loss(&mut self, node: NodeId) {
+        let disks = self.state.nodes[node.0 as usize].disks.all_mut();
+        disks.for_each(|disk| disk.assume_worst_power_loss());
+    }
+
     /// Limits each of a node's disks to `size` bytes. Disks are unlimited by default.
     pub fn set_disk_size(&mut self, node: NodeId, size: u64) {
         self.state.nodes[node.0 as usize].disks.all_mut().for_each(|disk| disk.set_size(size));

@@ -7,6 +7,15 @@ use machine::Rng;
 
 use super::chunked_bytes::{ChunkedBytes, RecentChunks};
 
+/// What a power loss does to the changes that are not durable.
+#[derive(Clone, Copy, Default)]
+pub(super) struct PowerLoss {
+    /// Whether the last append that survives may be damaged.
+    pub tears: bool,
+    /// See [`crate::World::assume_worst_power_loss`].
+    pub is_worst_case: bool,
+}
+
 #[derive(Default)]
 pub(super) struct File {
     bytes: ChunkedBytes,
@@ -124,20 +133,24 @@ impl File {
 
     /// Simulates a power loss. A prefix of the changes survives, and the last surviving change may
     /// be torn if it is an append. Returns whether a change was lost or damaged.
-    pub(super) fn power_loss(&mut self, torn_tail: bool, damage: &mut Rng) -> bool {
+    pub(super) fn power_loss(&mut self, loss: PowerLoss, damage: &mut Rng) -> bool {
         if self.undo.is_empty() {
             return false;
         }
-        let kept = damage.between(0, self.undo.len() as u64) as usize;
+        let kept = match loss {
+            PowerLoss { is_worst_case: true, tears: false } => 0,
+            PowerLoss { is_worst_case: true, .. } => damage.between(1, self.undo.len() as u64),
+            PowerLoss { is_worst_case: false, .. } => damage.between(0, self.undo.len() as u64),
+        } as usize;
         let mut is_changed = kept < self.undo.len();
         while self.undo.len() > kept {
             let undo = self.undo.pop_back().expect("the undo log is longer than the kept prefix");
             self.revert(undo.change);
         }
         if let Some(Undo { change: Change::Appended { from }, .. }) = self.undo.back()
-            && torn_tail
+            && loss.tears
         {
-            is_changed |= self.tear(*from, damage);
+            is_changed |= self.tear(*from, loss, damage);
         }
         self.undo.clear();
         is_changed
@@ -156,13 +169,13 @@ impl File {
 
     /// Simulates a torn write for the append at `from`: the appended data is truncated, gets a
     /// zero-filled hole, or stays intact. Returns whether it was damaged.
-    fn tear(&mut self, from: usize, damage: &mut Rng) -> bool {
+    fn tear(&mut self, from: usize, loss: PowerLoss, damage: &mut Rng) -> bool {
         let from = from as u64;
         let end = self.bytes.len() as u64;
         if from == end {
             return false;
         }
-        match damage.below(3) {
+        match damage.below(if loss.is_worst_case { 2 } else { 3 }) {
             0 => self.bytes.truncate(damage.between(from, end - 1) as usize),
             1 => {
                 let start = damage.between(from, end - 1);

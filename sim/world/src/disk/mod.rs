@@ -86,7 +86,7 @@ pub(crate) struct SimDisk {
     fail_syncs: bool,
     lying_sync: bool,
     lose_renames: bool,
-    torn_tail: bool,
+    loss: file::PowerLoss,
     sync_requests: BTreeMap<u32, SyncRequest>,
     last_request: u32,
     latency_rng: Rng,
@@ -170,7 +170,7 @@ impl SimDisk {
             fail_syncs: false,
             lying_sync: false,
             lose_renames: false,
-            torn_tail: false,
+            loss: file::PowerLoss::default(),
             sync_requests: BTreeMap::new(),
             last_request: 0,
             latency_rng: rng("disk latency"),
@@ -698,7 +698,7 @@ impl SimDisk {
                 self.write_back(queue.now());
                 self.lose_renames = *on;
             }
-            DiskFault::TornTail(on) => self.torn_tail = *on,
+            DiskFault::TornTail(on) => self.loss.tears = *on,
         }
         Vec::new()
     }
@@ -715,21 +715,30 @@ impl SimDisk {
         }
     }
 
+    pub(crate) fn assume_worst_power_loss(&mut self) {
+        self.loss.is_worst_case = true;
+    }
+
     /// Simulates a power loss, keeping the synced data and a random prefix of the unsynced changes.
     pub(crate) fn power_loss(&mut self, now_micros: u64) {
         self.forget_last_read();
         self.write_back(now_micros);
         let before = self.listing();
         let pending = self.directory.pending_len() as u64;
-        let kept =
-            if self.lose_renames || pending == 0 { 0 } else { self.damage_rng.between(0, pending) };
+        let kept = if self.lose_renames || pending == 0 {
+            0
+        } else if self.loss.is_worst_case && !self.loss.tears {
+            pending
+        } else {
+            self.damage_rng.between(0, pending)
+        };
         self.directory.power_loss(kept as usize);
         let named = self.directory.linked_files();
         self.files.retain(|id, _| named.contains(id));
         let mut changed = BTreeSet::new();
         for (id, file) in self.files.iter_mut() {
             file.commit(self.written_back);
-            if file.power_loss(self.torn_tail, &mut self.damage_rng) {
+            if file.power_loss(self.loss, &mut self.damage_rng) {
                 changed.insert(*id);
             }
         }
@@ -792,7 +801,7 @@ impl SimDisk {
             }
             DiskFault::LyingSync(on) => self.lying_sync != *on,
             DiskFault::LoseRenames(on) => self.lose_renames != *on,
-            DiskFault::TornTail(on) => self.torn_tail != *on,
+            DiskFault::TornTail(on) => self.loss.tears != *on,
         }
     }
 

@@ -9,9 +9,7 @@ use machine::{Duration, Instant, SortedSet};
 use report::run::InconclusiveKind;
 use scenario::action::{ActionKind, DiskAction};
 use scenario::plan::{Plan, PlannedStep, Trigger};
-use world::guests::{
-    AwaitedPoint, GuestExecutor, GuestPrograms, GuestRun, GuestSetup, Subscription,
-};
+use world::guests::{AwaitedPoint, GuestExecutor, GuestPrograms, GuestRun, GuestSetup, UsedTopic};
 use world::{DiskFault, Fault, NodeId};
 
 use crate::deploy::Deployment;
@@ -29,6 +27,7 @@ impl UserCode for Guests {
     ) -> Option<Rc<dyn UserCodeRun>> {
         let brokers = Vec::from_iter(cluster.brokers.iter().map(Broker::client_address));
         let groups = plan.clients.iter().filter_map(|client| client.work.group());
+        let topics = plan.clients.iter().filter_map(|client| client.work.topic());
         let executor = self.0.begin(GuestSetup {
             seed: plan.seed,
             nodes: deployment.add_guests(plan, &self.0),
@@ -48,7 +47,8 @@ impl UserCode for Guests {
             executor: Cell::new(Some(executor)),
             faults: RefCell::default(),
             declared_topics: cluster.topics.iter().map(|topic| topic.name.to_string()).collect(),
-            subscriptions: RefCell::default(),
+            topics_of_clients: topics.map(str::to_owned).collect(),
+            used_topics: RefCell::default(),
         }))
     }
 
@@ -81,8 +81,9 @@ struct RunningGuests {
     /// After the run, only the faults that the guests could not notice.
     faults: RefCell<GuestFaults>,
     declared_topics: Vec<String>,
+    topics_of_clients: Vec<String>,
     /// Set at the end of a complete run.
-    subscriptions: RefCell<Vec<Subscription>>,
+    used_topics: RefCell<Vec<UsedTopic>>,
 }
 
 /// The faults that guests would not notice if they used the standard library's clock or files.
@@ -133,7 +134,7 @@ impl UserCodeRun for RunningGuests {
             return;
         };
         executor.finish(run);
-        self.subscriptions.replace(executor.subscriptions());
+        self.used_topics.replace(executor.used_topics());
         let mut faults = self.faults.borrow_mut();
         faults.has_disk_fault = faults.has_disk_fault && !executor.has_used_disk();
         faults.skewed_clocks.retain(|&node| !executor.has_read_wall_clock(node));
@@ -155,15 +156,23 @@ impl UserCodeRun for RunningGuests {
             );
             inconclusive.push(InconclusiveKind::NotSimulated.with(message));
         }
-        for Subscription { guest, topic } in self.subscriptions.borrow().iter() {
+        let used = self.used_topics.borrow();
+        for UsedTopic { guest, topic, is_consumed } in used.iter() {
             // A consumer's request for metadata may have created the topic.
             let partitions = end.deployment.history.kafka.partitions.iter();
             let mut own = partitions.filter(|partition| *partition.name.topic == **topic);
             let has_records = own.any(|partition| partition.committed.end().0 > 0);
-            if !has_records && !self.declared_topics.contains(topic) {
+            let is_read = self.topics_of_clients.contains(topic)
+                || used.iter().any(|other| other.is_consumed && other.topic == *topic);
+            let (verb, symptom) = match is_consumed {
+                true if !has_records => ("consumed", "got no record"),
+                false if !is_read => ("produced to", "nobody consumed"),
+                _ => continue,
+            };
+            if !self.declared_topics.contains(topic) {
                 let message = format!(
-                    "{guest} consumed `{topic}`, which the cluster does not declare and which got \
-                     no record; correct the name, or add the topic to the cluster"
+                    "{guest} {verb} `{topic}`, which the cluster does not declare and which \
+                     {symptom}; correct the name, or add the topic to the cluster"
                 );
                 inconclusive.push(InconclusiveKind::GuestNotRun.with(message));
             }

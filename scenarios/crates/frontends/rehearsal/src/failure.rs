@@ -153,7 +153,7 @@ impl fmt::Display for ScenarioFailure {
                 f.write_str(&footer(&lazy.0))?;
                 writeln!(
                     f,
-                    "For the cause and the report, call `assert_holds` or format with `{{:#}}`."
+                    "For the cause and the report, `unwrap` this or print it with `{{:#}}`."
                 )?;
             }
         }

@@ -10,6 +10,7 @@ use cluster::Cluster;
 use machine::{Duration, Rng, SortedSet};
 use scenario::build::{
     Builder, Step, full_disk, isolate, kill, lying_fsync, partition, pause, power_loss, start,
+    torn_tail,
 };
 use scenario::chaos::{ChaosFault, ChaosSection};
 use scenario::selector::Selector;
@@ -56,6 +57,11 @@ const OPTIONAL_FAULTS: [ChaosFault; 10] = {
 };
 const FAULTS_MAX: u64 = 10;
 const CALL_FAULTS_MAX: u64 = 3;
+
+/// When all faults of a scenario with guests have ended, so that its workload can finish.
+pub fn end_of_guest_faults(duration: Duration) -> Duration {
+    Duration::from_millis(duration.as_millis() / 2)
+}
 
 pub(super) fn generate(
     base: &Scenario,
@@ -148,7 +154,7 @@ impl<'a> FaultSpace<'a> {
             let help = format!("use a `duration` of at least {shortest}");
             return Err(invalid("the scenario is too short for random faults", &help));
         }
-        let healed_at = Duration::from_millis(duration.as_millis() / 2);
+        let healed_at = end_of_guest_faults(duration);
         Ok(Self { section, kinds, guests, cluster_nodes, first_at, healed_at })
     }
 
@@ -326,10 +332,14 @@ impl Episode {
                 let loss = power_loss(nodes.clone()).at(at + half).lasting(half);
                 return vec![lying_fsync(nodes).at(at).lasting(lasts), loss];
             }
-            // The generator may add a torn write, after which a ZooKeeper server may not start.
-            ChaosFault::PowerLoss if is_group || !names.guests.contains(&self.nodes[0]) => {
-                power_loss(nodes)
+            // After a torn write, a ZooKeeper server may not start.
+            ChaosFault::PowerLoss
+                if self.nodes.iter().all(|node| names.guests.contains(node)) && number % 2 == 1 =>
+            {
+                let tear = torn_tail(nodes.clone()).at(at).lasting(lasts);
+                return vec![tear, power_loss(nodes).at(at).lasting(lasts)];
             }
+            ChaosFault::PowerLoss => power_loss(nodes),
             ChaosFault::Partition if is_group && !others.is_empty() => {
                 partition(nodes, Selector::nodes(others))
             }

@@ -32,6 +32,8 @@ mod quiet_phase;
 mod requests;
 mod workload;
 
+pub use guests::end_of_guest_faults;
+
 use std::borrow::Cow;
 
 use cluster::{Cluster, Version};

@@ -973,6 +973,7 @@ impl Deployment {
             let node = self
                 .add_node(name, host, move |start| Node::Guest(programs.new_process(&start.node)));
             self.world.allow_half_close(node);
+            self.world.assume_worst_power_loss(node);
             self.guests.push(node);
             added.push(GuestNode { name: name.clone(), node, ip });
         }

@@ -52,6 +52,7 @@ impl Producer {
     #[track_caller]
     pub fn new(topic: &str, properties: &[(&str, &str)]) -> Result<Self, KafkaError> {
         let producer = EmbeddedProducer::new(config::producer(topic, properties)?);
+        ::guest::produce_to(topic);
         Ok(Self { client: ClientHandle::start(ProducerClient(producer)), topic: topic.to_owned() })
     }
 
@@ -178,9 +179,13 @@ impl Consumer {
 
     /// Commits if `enable.auto.commit` is set, and leaves the group. Gives up after 30 s. A call in
     /// progress fails with [`KafkaError::Closed`].
-    pub async fn close(&self) {
-        self.client.update(|client| client.0.close());
-        self.client.wait(|client| client.0.has_stopped().then_some(())).await;
+    #[track_caller]
+    pub fn close(&self) -> impl Future<Output = ()> {
+        let closed = async {
+            self.client.update(|client| client.0.close());
+            self.client.wait(|client| client.0.has_stopped().then_some(())).await;
+        };
+        Call::new("close the consumer of", &self.topic).run(closed, |()| Some(String::new()))
     }
 
     async fn guard_call(&self, begun: Result<(), KafkaError>) -> Result<CallGuard<'_>, KafkaError> {

@@ -2,7 +2,8 @@
 
 use machine::{Duration, Instant};
 use scenario::build::{
-    Step, fail_syncs, fail_writes, isolate, kill, pause, power_loss, start, time_of,
+    Step, fail_syncs, fail_writes, isolate, kill, lose_renames, pause, power_loss, start, time_of,
+    torn_tail,
 };
 use world::guests::{CallPoint, Visit};
 
@@ -10,11 +11,16 @@ use world::guests::{CallPoint, Visit};
 const BRIEF_FAULT_DIVISOR: u64 = 50;
 /// The calls that a guest makes this soon after its first are tried later than the others.
 const START_UP: Duration = Duration::from_millis(20);
+const MOMENT: Duration = Duration::from_micros(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
     Kill,
     PowerLoss,
+    /// A power loss that damages the last append.
+    TornWrite,
+    /// A power loss that reverts renames and removals.
+    LostRename,
     Pause,
     Isolate,
     FailWrites,
@@ -49,9 +55,8 @@ pub(super) fn brief(duration: Duration) -> Duration {
     Duration::from_millis((duration.as_millis() / BRIEF_FAULT_DIVISOR).max(1))
 }
 
-/// All faults end by this time, so that the workload can finish.
 pub(super) fn healed_at(duration: Duration) -> Instant {
-    Instant::ZERO + duration.divided_by(2)
+    Instant::ZERO + explore::chaos::end_of_guest_faults(duration)
 }
 
 pub(super) fn describe(point: &CallPoint) -> String {
@@ -62,7 +67,7 @@ pub(super) fn describe(point: &CallPoint) -> String {
 impl Attempt {
     /// The attempts at one of the `points` of a run that had the steps `earlier`.
     pub fn all_at(point: &CallPoint, points: &[CallPoint], earlier: &[Step]) -> Vec<Self> {
-        let Some((typical, others)) = point.visits.split_first() else { return Vec::new() };
+        let Some(typical) = point.visits.first() else { return Vec::new() };
         let own = points.iter().filter(|other| other.guest == point.guest);
         let has_files = own.clone().any(|other| other.is_disk_call);
         let started_at = own.flat_map(|other| &other.visits).map(|visit| visit.at).min();
@@ -101,8 +106,18 @@ impl Attempt {
         let second_crash = if point.is_disk_call { Fault::Kill } else { crash };
         attempts
             .push(Self { is_long: !point.is_disk_call, ..brief(Round::CrashAfter, second_crash) });
-        for visit in others.iter().cloned() {
-            attempts.push(Self { visit, ..brief(Round::CrashAtOtherVisits, second_crash) });
+        for visit in &point.visits {
+            let is_typical = visit == typical;
+            let faults = [
+                (crash, !is_typical),
+                (Fault::Kill, !is_typical && point.is_disk_call),
+                (Fault::LostRename, visit.has_unsynced_rename),
+                (Fault::TornWrite, point.is_disk_call && point.operation == "write"),
+            ];
+            for (fault, _) in faults.into_iter().filter(|(_, applies)| *applies) {
+                let round = if is_typical { Round::CrashAfter } else { Round::CrashAtOtherVisits };
+                attempts.push(Self { visit: visit.clone(), ..brief(round, fault) });
+            }
         }
         attempts
     }
@@ -115,27 +130,37 @@ impl Attempt {
     /// The steps of this attempt's own fault.
     pub fn steps(&self, duration: Duration) -> Vec<Step> {
         let guest = &*self.point.guest;
-        let Visit { at, point } = &self.visit;
+        let Visit { at, point, .. } = &self.visit;
         let room = healed_at(duration).duration_since(*at);
-        let brief = brief(duration).min(room.divided_by(2)).max(Duration::from_micros(1));
+        let brief = brief(duration).min(room.divided_by(2)).max(MOMENT);
 
         let fault = match self.fault {
             Fault::Kill => kill(guest),
-            Fault::PowerLoss => power_loss(guest),
+            Fault::PowerLoss | Fault::TornWrite | Fault::LostRename => power_loss(guest),
             Fault::Pause => pause(guest),
             Fault::Isolate => isolate(guest),
             Fault::FailWrites => fail_writes(guest),
             Fault::FailSyncs => fail_syncs(guest),
         };
-        let fault = fault.id(self.id()).on(point).starting(at.duration_since(Instant::ZERO));
-        let mut steps = vec![fault.within(room).lasting(if self.is_long { room } else { brief })];
+        let id = |name| format!("{name}-{}", self.id());
+        let at_point = |step: Step, id: &str| {
+            step.id(id).on(point).starting(at.duration_since(Instant::ZERO)).within(room)
+        };
+        let damage = match self.fault {
+            Fault::TornWrite => Some(torn_tail(guest)),
+            Fault::LostRename => Some(lose_renames(guest)),
+            _ => None,
+        };
+        // The damage is limited to this power loss, and over before the restart.
+        let damage = damage.map(|step| at_point(step, &id("damage-of")).lasting(MOMENT));
+        let mut steps = Vec::from_iter(damage);
+        steps.push(at_point(fault, self.id()).lasting(if self.is_long { room } else { brief }));
         if let Fault::FailWrites | Fault::FailSyncs = self.fault {
             // Data whose error was ignored is only missed after a crash. The guest may also have
             // exited by then.
             let repaired = time_of(self.id()) + brief;
-            let id = |name| format!("{name}-after-{}", self.id());
-            steps.push(power_loss(guest).id(&id("crash")).at(repaired.clone()));
-            steps.push(start(guest).id(&id("start")).at(repaired + brief).general());
+            steps.push(power_loss(guest).id(&id("crash-after")).at(repaired.clone()));
+            steps.push(start(guest).id(&id("start-after")).at(repaired + brief).general());
         }
         steps.into_iter().map(|step| step.best_effort(true)).collect()
     }
@@ -144,6 +169,8 @@ impl Attempt {
         let fault = match self.fault {
             Fault::Kill => "kill",
             Fault::PowerLoss => "power off",
+            Fault::TornWrite => "tear the last write of",
+            Fault::LostRename => "lose the renames of",
             Fault::Pause => "pause",
             Fault::Isolate => "isolate",
             Fault::FailWrites => "fail the writes of",

@@ -185,6 +185,20 @@ fn a_consumer_of_a_misspelt_topic_is_inconclusive() -> Result<(), ScenarioError>
 }
 
 #[test]
+fn a_producer_for_a_misspelt_topic_is_inconclusive() -> Result<(), ScenarioError> {
+    async fn billing(topic: &str) -> Result<(), KafkaError> {
+        let invoices = rehearsal::guest::kafka::Producer::new(topic, &[])?;
+        invoices.send(None, b"1").await.map(drop)
+    }
+    let kafka = cluster().controllers(1).brokers(3).topic(topic("invoices"));
+    let base = Scenario::builder("topic").duration(secs(10)).cluster(kafka);
+    let misspelt = base.clone().guest_server("billing", || billing("invoicse"));
+    assert_has(&brief_failure_of(misspelt), &["INCONCLUSIVE", "billing produced to `invoicse`"]);
+    base.guest_server("billing", || billing("invoices")).build()?.assert_holds();
+    Ok(())
+}
+
+#[test]
 fn a_peer_that_does_not_read_blocks_the_writer() -> Result<(), ScenarioError> {
     const SIZE: usize = 4 << 20;
     async fn server() -> io::Result<()> {

@@ -286,6 +286,79 @@ fn the_correct_log_survives() {
     assert_survives(log(Log::Correct), 50);
 }
 
+/// Each has one unsynced change at a time, which a random power loss keeps on half of the seeds.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Counter {
+    Correct,
+    AcknowledgesBeforeSync,
+    RenamesWithoutSync,
+    DoesNotSyncTheDirectory,
+    TrustsTheLastRecord,
+}
+
+async fn counter(version: Counter) -> io::Result<()> {
+    let stored = fs::read("count").await.unwrap_or_default();
+    let count = stored.first().copied().unwrap_or(0);
+    always(count >= ACKNOWLEDGED.with(|last| *last), "the count is durable");
+    if version == Counter::TrustsTheLastRecord {
+        let journal = fs::read("journal").await.unwrap_or_default();
+        always(journal.chunks(64).all(|record| record == [1; 64]), "records are whole");
+    }
+    for count in count + 1..8 {
+        sleep(secs(1)).await;
+        let mut journal = fs::File::options().create(true).append(true).open("journal").await?;
+        journal.write_all(&[1; 64]).await?;
+        journal.flush().await?;
+        journal.sync_all().await?;
+
+        let mut file = fs::File::create("new").await?;
+        file.write_u8(count).await?;
+        file.flush().await?;
+        if version == Counter::AcknowledgesBeforeSync {
+            ACKNOWLEDGED.with(|last| *last = count);
+        }
+        if version != Counter::RenamesWithoutSync {
+            file.sync_all().await?;
+        }
+        fs::rename("new", "count").await?;
+        if version != Counter::DoesNotSyncTheDirectory {
+            fs::File::open("count").await?.sync_all().await?;
+            fs::File::open("/").await?.sync_all().await?;
+        }
+        ACKNOWLEDGED.with(|last| *last = count);
+    }
+    Ok(())
+}
+
+#[test]
+fn a_missing_sync_is_found_on_every_seed() -> Result<(), ScenarioError> {
+    use Counter::*;
+    let with = |version| without_cluster().guest_server("counter", move || counter(version));
+    for bug in
+        [AcknowledgesBeforeSync, RenamesWithoutSync, DoesNotSyncTheDirectory, TrustsTheLastRecord]
+    {
+        for seed in 1..=6 {
+            let result = with(bug).build()?.seeds(seed..=seed).search();
+            assert!(result.is_err_and(|it| it.is_broken()), "{bug:?} survives seed {seed}");
+        }
+    }
+    with(Correct).build()?.search().expect("the counter is correct");
+    Ok(())
+}
+
+#[test]
+fn only_the_main_task_may_unwrap_a_disk_error() -> Result<(), ScenarioError> {
+    async fn store() {
+        sleep(secs(1)).await;
+        fs::write("file", "data").await.expect("the disk works");
+    }
+    without_cluster().guest_server("a", store).build()?.search().expect("it exits and restarts");
+    let spawns = || async { drop(tokio::task::spawn_local(store())) };
+    let failure = found_by_search(without_cluster().guest_server("a", spawns));
+    assert_has(&failure.to_string(), &["panicked: the disk works"]);
+    Ok(())
+}
+
 #[test]
 fn random_faults_find_a_compaction_in_place() -> Result<(), ScenarioError> {
     let failure = log(Log::CompactsInPlace).build()?.chaos().seeds(1..=200).holds();
