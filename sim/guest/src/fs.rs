@@ -601,7 +601,6 @@ impl AsyncRead for File {
         // The position only moves now, because a cancelled read must consume nothing.
         let mut bytes = ready!(poll_call(&mut self.reading, cx))?;
         bytes.truncate(room);
-        buffer.put_slice(&bytes);
         self.process.with(|process| {
             if let Ok(file) = process.files.file(self.id) {
                 file.position += bytes.len() as u64;
@@ -610,6 +609,7 @@ impl AsyncRead for File {
                 let description = Payload(&bytes).to_string();
                 ready!(process.called(&self.call("read"), false, description));
             }
+            buffer.put_slice(&bytes);
             Poll::Ready(Ok(()))
         })
     }

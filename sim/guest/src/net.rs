@@ -518,7 +518,11 @@ impl TcpStream {
                 let state = process.sockets.stream(id);
                 let result = state.describe(read);
                 let call = state.origin.call("read from");
-                ready!(process.called(&call, false, result));
+                if process.called(&call, false, result).is_pending() {
+                    // tokio asserts that a read which waits has filled nothing.
+                    buffer.set_filled(start);
+                    return Poll::Pending;
+                }
             }
             Poll::Ready(Ok(()))
         })

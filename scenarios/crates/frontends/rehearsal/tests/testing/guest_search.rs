@@ -347,6 +347,25 @@ fn a_missing_sync_is_found_on_every_seed() -> Result<(), ScenarioError> {
 }
 
 #[test]
+fn a_crash_after_a_read_does_not_upset_read_to_end() -> Result<(), ScenarioError> {
+    async fn server() -> io::Result<()> {
+        fs::write("file", "data").await?;
+        fs::File::open("file").await?.read_to_end(&mut Vec::new()).await?;
+        let listener = TcpListener::bind("0.0.0.0:7000").await?;
+        loop {
+            listener.accept().await?.0.read_to_end(&mut Vec::new()).await.ok();
+        }
+    }
+    let client = || async {
+        sleep(secs(1)).await;
+        append("server", 1).await;
+    };
+    let builder = without_cluster().guest_server("server", server).guest_client("client", client);
+    builder.build()?.search().expect("the server is correct");
+    Ok(())
+}
+
+#[test]
 fn only_the_main_task_may_unwrap_a_disk_error() -> Result<(), ScenarioError> {
     async fn store() {
         sleep(secs(1)).await;
@@ -360,6 +379,7 @@ fn only_the_main_task_may_unwrap_a_disk_error() -> Result<(), ScenarioError> {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn random_faults_find_a_compaction_in_place() -> Result<(), ScenarioError> {
     let failure = log(Log::CompactsInPlace).build()?.chaos().seeds(1..=200).holds();
     assert!(failure.is_err_and(|failure| failure.is_broken()));
