@@ -40,6 +40,8 @@ async fn balancer(sends_pings: bool) {
     let mut endpoint = Endpoint::from_static("http://backend:50051").connect_timeout(secs(1));
     if sends_pings {
         endpoint = endpoint.http2_keep_alive_interval(secs(2)).keep_alive_timeout(secs(2));
+        // hyper counts a connection as idle once its client is dropped, even with an open stream.
+        endpoint = endpoint.keep_alive_while_idle(true);
     }
     loop {
         if let Ok(channel) = endpoint.connect_with_connector(Connector::new()).await {
