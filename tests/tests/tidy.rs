@@ -733,6 +733,8 @@ fn there_are_no_placeholders_or_suppressed_lints() {
     }
     // Students fill in the lab's skeletons.
     found.retain(|mention| !mention.starts_with("scenarios/lab/src/stage"));
+    // This test shows that a guest's sleep is refused.
+    found.retain(|mention| !(mention.contains("/guest_guards.rs") && mention.ends_with("sleep")));
     assert_none("forbidden constructs", found);
 }
 

@@ -6,7 +6,8 @@
 //! After a `lose_renames` step, it reverts the renames and removals in unsynced directories. Until
 //! then, as on ext4, any completed sync makes them durable.
 //!
-//! Every function fails like its counterpart if a path is missing, or the disk is full or broken.
+//! Every function fails like its counterpart if a path is missing. Disk errors only affect writes
+//! and syncs.
 //! Unlike on Linux, a file that is removed or replaced while it is open can no longer be used.
 
 use std::collections::{BTreeMap, VecDeque};

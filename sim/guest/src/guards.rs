@@ -1,7 +1,7 @@
 //! Fails the run if a guest uses the real machine, which no fault reaches and no seed controls.
 //!
-//! As madsim does for the clock, this defines functions of the C library in the test binary. Outside
-//! a guest they call the original.
+//! As madsim does for the clock, this defines functions of the C library in the test binary.
+//! Outside a guest they call the original.
 
 #![expect(unsafe_code, reason = "these functions replace those of the C library")]
 
@@ -13,8 +13,8 @@ use crate::process::ProcessId;
 use crate::state::{RunState, fail};
 
 thread_local! {
-    /// Whether this thread is running a guest's code. It has no destructor, so it can be read at any
-    /// time.
+    /// Whether this thread is running a guest's code. It has no destructor, so it can be read at
+    /// any time.
     static IS_IN_GUEST: Cell<bool> = const { Cell::new(false) };
     static MAY_START_THREAD: Cell<bool> = const { Cell::new(false) };
     static REFUSALS: Cell<u32> = const { Cell::new(0) };

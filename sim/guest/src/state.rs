@@ -210,8 +210,8 @@ pub fn always(condition: bool, property: &str) {
 }
 
 /// Marks a coverage point as reached. With `.expect(sometimes(point))`, the test fails unless some
-/// seed gets here. A step with `.on(point)` fires before the guest's next call or wait. Does nothing
-/// outside a run.
+/// seed gets here. A step with `.on(point)` fires before the guest's next call or wait. Does
+/// nothing outside a run.
 #[track_caller]
 pub fn reached(point: &'static str) {
     let place = Location::caller();

@@ -1,5 +1,7 @@
-//! The same exchange over one TCP connection on rehearsal, turmoil and moonpool. `.ci/run ping-pong`
-//! compares their instruction counts. Usage: `ping_pong rehearsal|turmoil|moonpool tcp|http COUNT`.
+//! The same exchange over one TCP connection on rehearsal, turmoil and moonpool.
+//! `.ci/run ping-pong` compares their instruction counts.
+//!
+//! Usage: `ping_pong rehearsal|turmoil|moonpool tcp|http COUNT`.
 
 use std::convert::Infallible;
 use std::error::Error;

@@ -14,8 +14,8 @@ use crate::test_case::TestCase;
 /// Why a scenario did not pass.
 ///
 /// `{}` shows what failed and the command that replays it. `{:?}` and `{:#}` also shrink the
-/// scenario and find the cause, which takes many more runs, and save the shrunk scenario and an HTML
-/// report in `target/rehearsal`, or in the directory that `REHEARSAL_OUT` names.
+/// scenario and find the cause, which takes many more runs, and save the shrunk scenario and an
+/// HTML report in `target/rehearsal`, or in the directory that `REHEARSAL_OUT` names.
 #[must_use]
 #[derive(Clone)]
 pub struct ScenarioFailure {

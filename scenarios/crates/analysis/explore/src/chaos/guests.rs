@@ -4,7 +4,7 @@
 //! and all of them are repaired. Any number of guests may fail together, but only one node of the
 //! cluster at a time, so that the cluster keeps the guarantees on which the guests rely.
 //!
-//! A fault at a random time rarely hits the milliseconds between two calls, so some wait for a call.
+//! A random time is rarely in the milliseconds between two calls, so some faults wait for a call.
 
 use cluster::Cluster;
 use machine::{Duration, Rng, SortedSet};

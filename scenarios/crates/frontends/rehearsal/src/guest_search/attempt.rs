@@ -162,6 +162,16 @@ impl Attempt {
             steps.push(power_loss(guest).id(&id("crash-after")).at(repaired.clone()));
             steps.push(start(guest).id(&id("start-after")).at(repaired + brief).general());
         }
+        if self.fault == Fault::TornWrite {
+            // What a server appends behind a damaged record is only missed at its next start.
+            let later = time_of(self.id()) + room.saturating_sub(brief.divided_by(2));
+            steps.push(
+                kill(guest)
+                    .id(&id("kill-after"))
+                    .at(later)
+                    .lasting(brief.divided_by(2).max(MOMENT)),
+            );
+        }
         steps.into_iter().map(|step| step.best_effort(true)).collect()
     }
 

@@ -180,10 +180,10 @@ impl GuestSearch {
         found.points = hit.into_iter().flat_map(|(_, attempts)| attempts).collect();
         let missed = Vec::from_iter(missed.iter().map(|(point, _)| describe(point)));
         if !missed.is_empty() {
-            let list = missed.join(", ");
-            found
-                .notes
-                .push(format!("faults end by half of the `duration`, so none reached {list}"));
+            let list = missed.join("\n  ");
+            found.notes.push(format!(
+                "faults end by half of the `duration`, so these calls had none:\n  {list}"
+            ));
         }
         let missed =
             missed.into_iter().map(|title| TriedPoint::new(title, PointOutcome::NotReached));

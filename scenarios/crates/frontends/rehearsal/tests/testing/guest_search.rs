@@ -347,6 +347,27 @@ fn a_missing_sync_is_found_on_every_seed() -> Result<(), ScenarioError> {
 }
 
 #[test]
+fn an_append_behind_a_torn_record_is_found() {
+    async fn server() -> io::Result<()> {
+        let stored = fs::read("log").await.unwrap_or_default();
+        let whole =
+            stored.chunks(64).take_while(|record| *record == [[1; 63].as_slice(), &[2]].concat());
+        let mut count = whole.count() as u8;
+        always(count >= ACKNOWLEDGED.with(|last| *last), "acknowledged records are readable");
+        let mut file = fs::File::options().create(true).append(true).open("log").await?;
+        loop {
+            sleep(millis(500)).await;
+            file.write_all(&[[1; 63].as_slice(), &[2]].concat()).await?;
+            file.flush().await?;
+            file.sync_all().await?;
+            count += 1;
+            ACKNOWLEDGED.with(|last| *last = count);
+        }
+    }
+    drop(found_by_search(without_cluster().guest_server("server", server)));
+}
+
+#[test]
 fn a_crash_after_a_read_does_not_upset_read_to_end() -> Result<(), ScenarioError> {
     async fn server() -> io::Result<()> {
         fs::write("file", "data").await?;
@@ -506,7 +527,7 @@ fn calls_that_no_fault_reached_are_listed() -> Result<(), ScenarioFailure> {
         .search()?;
     let missed = found.points.iter().filter(|point| point.outcome == PointOutcome::NotReached);
     assert!(missed.clone().count() > 0 && missed.clone().all(|it| it.title.contains("/late")));
-    assert_has(&found.notes[0], &["none reached a: before mkdir /late"]);
+    assert_has(&found.notes[0], &["these calls had none", "a: before mkdir /late"]);
     Ok(())
 }
 
