@@ -2,9 +2,9 @@
 //!
 //! The disk starts empty, and relative paths start at `/`. Files survive a kill. A power loss keeps
 //! the names of files, and only the data that was synced or is older than about 30 s. After a
-//! `torn_tail` step, it keeps a random prefix of the other changes, and damages each last append.
-//! After a `lose_renames` step, it reverts the renames and removals in unsynced directories. Until
-//! then, as on ext4, any completed sync makes them durable.
+//! `torn_tail` step, it also keeps the file that was written last, and damages its last append; if
+//! other files have unsynced data, only on some seeds. After a `lose_renames` step, it reverts the
+//! changes to unsynced directories. Until then, as on ext4, any completed sync makes them durable.
 //!
 //! Every function fails like its counterpart if a path is missing. Disk errors only affect writes
 //! and syncs.
@@ -426,7 +426,12 @@ impl OpenOptions {
     }
 
     async fn open_from(self, place: &'static Location<'static>, path: String) -> io::Result<File> {
-        let operation = if self.truncate { "create or truncate" } else { "open" };
+        let operation = match self {
+            Self { truncate: true, .. } => "create or truncate",
+            Self { create_new: true, .. } => "create",
+            Self { create: true, .. } => "create or open",
+            _ => "open",
+        };
         let call = Call::at(place, operation, &path).on_disk();
         call.run(self.open_now(place, path), describe_result).await
     }

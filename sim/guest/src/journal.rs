@@ -2,7 +2,7 @@
 //! fault, and which calls a fault can be aimed at.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::hash::{DefaultHasher, Hasher};
 use std::panic::Location;
@@ -131,7 +131,7 @@ impl Process {
             let entries = journal.len();
             if let Action::Call { result, .. } = &mut journal[index].action {
                 *result = returned.map_or(CallResult::Empty, |(point, description)| {
-                    let visit = Visit { at: run.now.get(), point, has_unsynced_rename: false };
+                    let visit = Visit { at: run.now.get(), point, has_unsynced_name: false };
                     CallResult::Returned { visit, description, entries }
                 });
             }
@@ -187,21 +187,25 @@ impl Journal {
         let mut points = Points::default();
         let mut previous = BTreeMap::new();
         let mut renames = BTreeMap::new();
+        let mut opened = BTreeSet::new();
         for entry in self.0.iter().filter(|entry| entry.is_shown()) {
             let context = previous.insert(entry.process, entry.context());
             let Action::Call { call, point_before, result } = &entry.action else { continue };
             let renamed: &mut bool = renames.entry(entry.process).or_default();
             let before = point_before
                 .clone()
-                .map(|point| (true, Visit { at: entry.at, point, has_unsynced_rename: *renamed }));
+                .map(|point| (true, Visit { at: entry.at, point, has_unsynced_name: *renamed }));
             let after = match result {
                 CallResult::Returned { visit, .. } => {
                     *renamed = match call.operation {
+                        "create" | "create or truncate" | "mkdir" => true,
+                        // An existing file is opened like this for each append.
+                        "create or open" if opened.insert((entry.process, &call.object)) => true,
                         "rename" | "remove" | "rmdir" => true,
                         "sync" => false,
                         _ => *renamed,
                     };
-                    Some((false, Visit { has_unsynced_rename: *renamed, ..visit.clone() }))
+                    Some((false, Visit { has_unsynced_name: *renamed, ..visit.clone() }))
                 }
                 CallResult::Pending | CallResult::Empty => None,
             };
@@ -265,7 +269,7 @@ impl Points {
 /// The visits of one point.
 #[derive(Default)]
 struct Visits {
-    /// By the previous action, the number of earlier visits at the same time, and whether a rename
+    /// By the previous action, the number of earlier visits at the same time, and whether a name
     /// is at risk.
     by_context: BTreeMap<(Option<Context>, usize, bool), Vec<Visit>>,
     /// The time of the last visit, and the number of visits at that time.
@@ -276,7 +280,7 @@ impl Visits {
     fn add(&mut self, context: Option<Context>, visit: Visit) {
         let ordinal = self.last.filter(|(at, _)| *at == visit.at).map_or(0, |(_, count)| count) + 1;
         self.last = Some((visit.at, ordinal));
-        let key = (context, ordinal.min(ORDINAL_MAX), visit.has_unsynced_rename);
+        let key = (context, ordinal.min(ORDINAL_MAX), visit.has_unsynced_name);
         self.by_context.entry(key).or_default().push(visit);
     }
 

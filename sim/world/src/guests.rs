@@ -113,8 +113,8 @@ pub struct Visit {
     /// The coverage point. It ends with a number, such as `(2)`, unless this is the first visit at
     /// this time.
     pub point: String,
-    /// Whether the process has renamed or removed a file since its last sync.
-    pub has_unsynced_rename: bool,
+    /// Whether the process has created, renamed or removed a file since its last sync.
+    pub has_unsynced_name: bool,
 }
 
 /// A topic that a guest has consumed, or for which it has created a producer.
@@ -156,7 +156,7 @@ pub trait GuestExecutor {
     /// Whether any guest has used its simulated disk.
     fn has_used_disk(&self) -> bool;
 
-    /// The used_topics of the guests' consumers.
+    /// The topics of the guests' consumers and producers.
     fn used_topics(&self) -> Vec<UsedTopic>;
 }
 

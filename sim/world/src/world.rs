@@ -128,7 +128,7 @@ impl<M: Machine> World<M> {
     }
 
     /// Makes a missing sync fail on every seed: a power loss keeps the node's directory operations,
-    /// and discards all unsynced data. With torn tails, both are random, but a tear is certain.
+    /// and discards all unsynced data. With torn tails, it keeps the file that was written last.
     pub fn assume_worst_power_loss(&mut self, node: NodeId) {
         let disks = self.state.nodes[node.0 as usize].disks.all_mut();
         disks.for_each(|disk| disk.assume_worst_power_loss());

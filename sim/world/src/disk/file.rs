@@ -7,13 +7,13 @@ use machine::Rng;
 
 use super::chunked_bytes::{ChunkedBytes, RecentChunks};
 
-/// What a power loss does to the changes that are not durable.
-#[derive(Clone, Copy, Default)]
-pub(super) struct PowerLoss {
-    /// Whether the last append that survives may be damaged.
-    pub tears: bool,
-    /// See [`crate::World::assume_worst_power_loss`].
-    pub is_worst_case: bool,
+/// Which of a file's unsynced changes survive a power loss. `tears` is about the last of them, and
+/// only applies to an append.
+#[derive(Clone, Copy)]
+pub(super) enum Survivors {
+    None,
+    All { tears: bool },
+    RandomPrefix { may_tear: bool },
 }
 
 #[derive(Default)]
@@ -131,26 +131,33 @@ impl File {
         self.bytes.flip((bit / 8) as usize, 1 << (bit % 8));
     }
 
+    /// The number of the last change that is not durable.
+    pub(super) fn last_unsynced(&self) -> Option<u64> {
+        self.undo.back().map(|undo| undo.number)
+    }
+
     /// Simulates a power loss. A prefix of the changes survives, and the last surviving change may
     /// be torn if it is an append. Returns whether a change was lost or damaged.
-    pub(super) fn power_loss(&mut self, loss: PowerLoss, damage: &mut Rng) -> bool {
+    pub(super) fn power_loss(&mut self, survivors: Survivors, damage: &mut Rng) -> bool {
         if self.undo.is_empty() {
             return false;
         }
-        let kept = match loss {
-            PowerLoss { is_worst_case: true, tears: false } => 0,
-            PowerLoss { is_worst_case: true, .. } => damage.between(1, self.undo.len() as u64),
-            PowerLoss { is_worst_case: false, .. } => damage.between(0, self.undo.len() as u64),
-        } as usize;
+        let (kept, tears) = match survivors {
+            Survivors::None => (0, false),
+            Survivors::All { tears } => (self.undo.len(), tears),
+            Survivors::RandomPrefix { may_tear } => {
+                (damage.between(0, self.undo.len() as u64) as usize, may_tear)
+            }
+        };
         let mut is_changed = kept < self.undo.len();
         while self.undo.len() > kept {
             let undo = self.undo.pop_back().expect("the undo log is longer than the kept prefix");
             self.revert(undo.change);
         }
         if let Some(Undo { change: Change::Appended { from }, .. }) = self.undo.back()
-            && loss.tears
+            && tears
         {
-            is_changed |= self.tear(*from, loss, damage);
+            is_changed |= self.tear(*from, matches!(survivors, Survivors::All { .. }), damage);
         }
         self.undo.clear();
         is_changed
@@ -169,13 +176,13 @@ impl File {
 
     /// Simulates a torn write for the append at `from`: the appended data is truncated, gets a
     /// zero-filled hole, or stays intact. Returns whether it was damaged.
-    fn tear(&mut self, from: usize, loss: PowerLoss, damage: &mut Rng) -> bool {
+    fn tear(&mut self, from: usize, is_certain: bool, damage: &mut Rng) -> bool {
         let from = from as u64;
         let end = self.bytes.len() as u64;
         if from == end {
             return false;
         }
-        match damage.below(if loss.is_worst_case { 2 } else { 3 }) {
+        match damage.below(if is_certain { 2 } else { 3 }) {
             0 => self.bytes.truncate(damage.between(from, end - 1) as usize),
             1 => {
                 let start = damage.between(from, end - 1);

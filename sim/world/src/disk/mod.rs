@@ -33,7 +33,7 @@ use machine::{
 
 pub(crate) use self::chunked_bytes::RecentChunks;
 use self::directory::{Directory, DirectoryOp};
-use self::file::File;
+use self::file::{File, Survivors};
 use self::slow_disk::SlowDisk;
 use self::space::Space;
 use self::write_back::WriteBack;
@@ -86,7 +86,9 @@ pub(crate) struct SimDisk {
     fail_syncs: bool,
     lying_sync: bool,
     lose_renames: bool,
-    loss: file::PowerLoss,
+    torn_tail: bool,
+    /// See [`crate::World::assume_worst_power_loss`].
+    is_worst_case: bool,
     sync_requests: BTreeMap<u32, SyncRequest>,
     last_request: u32,
     latency_rng: Rng,
@@ -170,7 +172,8 @@ impl SimDisk {
             fail_syncs: false,
             lying_sync: false,
             lose_renames: false,
-            loss: file::PowerLoss::default(),
+            torn_tail: false,
+            is_worst_case: false,
             sync_requests: BTreeMap::new(),
             last_request: 0,
             latency_rng: rng("disk latency"),
@@ -698,7 +701,7 @@ impl SimDisk {
                 self.write_back(queue.now());
                 self.lose_renames = *on;
             }
-            DiskFault::TornTail(on) => self.loss.tears = *on,
+            DiskFault::TornTail(on) => self.torn_tail = *on,
         }
         Vec::new()
     }
@@ -716,10 +719,10 @@ impl SimDisk {
     }
 
     pub(crate) fn assume_worst_power_loss(&mut self) {
-        self.loss.is_worst_case = true;
+        self.is_worst_case = true;
     }
 
-    /// Simulates a power loss, keeping the synced data and a random prefix of the unsynced changes.
+    /// Simulates a power loss, which keeps the synced data and some of the unsynced changes.
     pub(crate) fn power_loss(&mut self, now_micros: u64) {
         self.forget_last_read();
         self.write_back(now_micros);
@@ -727,7 +730,7 @@ impl SimDisk {
         let pending = self.directory.pending_len() as u64;
         let kept = if self.lose_renames || pending == 0 {
             0
-        } else if self.loss.is_worst_case && !self.loss.tears {
+        } else if self.is_worst_case && !self.torn_tail {
             pending
         } else {
             self.damage_rng.between(0, pending)
@@ -736,9 +739,19 @@ impl SimDisk {
         let named = self.directory.linked_files();
         self.files.retain(|id, _| named.contains(id));
         let mut changed = BTreeSet::new();
+        self.files.values_mut().for_each(|file| file.commit(self.written_back));
+        let unsynced = Vec::from_iter(self.files.values().filter_map(|file| file.last_unsynced()));
+        let latest = unsynced.iter().max().copied();
         for (id, file) in self.files.iter_mut() {
-            file.commit(self.written_back);
-            if file.power_loss(self.loss, &mut self.damage_rng) {
+            let survivors = if !self.is_worst_case {
+                Survivors::RandomPrefix { may_tear: self.torn_tail }
+            } else if self.torn_tail && file.last_unsynced() == latest {
+                // A write that overtakes those to other files does its harm if it is intact.
+                Survivors::All { tears: unsynced.len() == 1 || self.damage_rng.random_ratio(1, 2) }
+            } else {
+                Survivors::None
+            };
+            if file.power_loss(survivors, &mut self.damage_rng) {
                 changed.insert(*id);
             }
         }
@@ -801,7 +814,7 @@ impl SimDisk {
             }
             DiskFault::LyingSync(on) => self.lying_sync != *on,
             DiskFault::LoseRenames(on) => self.lose_renames != *on,
-            DiskFault::TornTail(on) => self.loss.tears != *on,
+            DiskFault::TornTail(on) => self.torn_tail != *on,
         }
     }
 

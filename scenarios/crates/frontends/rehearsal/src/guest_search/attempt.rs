@@ -19,7 +19,7 @@ enum Fault {
     PowerLoss,
     /// A power loss that damages the last append.
     TornWrite,
-    /// A power loss that reverts renames and removals.
+    /// A power loss that reverts creations, renames and removals.
     LostRename,
     Pause,
     Isolate,
@@ -111,11 +111,15 @@ impl Attempt {
             let faults = [
                 (crash, !is_typical),
                 (Fault::Kill, !is_typical && point.is_disk_call),
-                (Fault::LostRename, visit.has_unsynced_rename),
+                (Fault::LostRename, visit.has_unsynced_name),
                 (Fault::TornWrite, point.is_disk_call && point.operation == "write"),
             ];
             for (fault, _) in faults.into_iter().filter(|(_, applies)| *applies) {
-                let round = if is_typical { Round::CrashAfter } else { Round::CrashAtOtherVisits };
+                let round = if is_typical && fault == Fault::TornWrite {
+                    Round::CrashAfter
+                } else {
+                    Round::CrashAtOtherVisits
+                };
                 attempts.push(Self { visit: visit.clone(), ..brief(round, fault) });
             }
         }

@@ -347,6 +347,39 @@ fn a_missing_sync_is_found_on_every_seed() -> Result<(), ScenarioError> {
 }
 
 #[test]
+fn an_unsynced_marker_and_a_record_that_overtakes_its_data_are_found() -> Result<(), ScenarioError>
+{
+    async fn marks() -> io::Result<()> {
+        let is_marked = fs::read("marker").await.is_ok();
+        always(is_marked || ACKNOWLEDGED.with(|last| *last == 0), "the marker is durable");
+        sleep(secs(1)).await;
+        fs::File::create("marker").await?;
+        ACKNOWLEDGED.with(|last| *last = 1);
+        fs::read("marker").await.map(drop)
+    }
+    drop(found_by_search(without_cluster().guest_server("a", marks)));
+
+    async fn commits() -> io::Result<()> {
+        if fs::read("commit").await.is_ok_and(|record| record == b"done") {
+            always(fs::read("data").await? == b"data", "committed data is durable");
+            return Ok(());
+        }
+        let mut files = [fs::File::create("data").await?, fs::File::create("commit").await?];
+        fs::File::open("/").await?.sync_all().await?;
+        sleep(secs(1)).await;
+        for (file, bytes) in files.iter_mut().zip([b"data", b"done"]) {
+            file.write_all(bytes).await?;
+            file.flush().await?;
+        }
+        files[0].sync_all().await?;
+        files[1].sync_all().await
+    }
+    let result = without_cluster().guest_server("a", commits).build()?.seeds(1..=6).search();
+    assert!(result.is_err_and(|it| it.to_string().contains("committed data is durable")));
+    Ok(())
+}
+
+#[test]
 fn an_append_behind_a_torn_record_is_found() {
     async fn server() -> io::Result<()> {
         let stored = fs::read("log").await.unwrap_or_default();
