@@ -12,7 +12,7 @@ use machine::Instant;
 use render::{html, text};
 use report::diagnosis::Cause;
 use report::replay::Build;
-use report::run::{ExecutedStep, Run, Verdict, Violation};
+use report::run::{Run, Verdict, Violation};
 use report::style::{Style, format_seconds, pluralize};
 use runner::on_new_thread;
 use scenario::record;
@@ -126,10 +126,16 @@ fn last_actions(case: &TestCase, run: &Run) -> String {
     };
 
     let mut text = String::new();
-    for step in causing_steps(run) {
+    for index in causing_steps(run) {
+        let step = &run.steps[index];
         for guest in &step.nodes {
-            let lines = journal.last_actions(guest, instant(step.at), LAST_ACTIONS);
-            text += &section(format!("Last calls of {guest} before step `{}`", step.id), lines);
+            let mut title = format!("Last calls of {guest} before step `{}`", step.id);
+            // This shows how long the fault lasted.
+            let mut later = run.steps.iter().filter(|other| other.at > step.at);
+            if let Some(next) = later.find(|it| it.had_effect() && it.nodes.contains(guest)) {
+                title += &format!(" (then at {}: {})", format_seconds(next.at), next.action);
+            }
+            text += &section(title, journal.last_actions(guest, instant(step.at), LAST_ACTIONS));
         }
     }
     if text.is_empty() {
@@ -140,14 +146,14 @@ fn last_actions(case: &TestCase, run: &Run) -> String {
     text
 }
 
-/// The faults without which the run does not fail, ordered by time. These do not include repairs.
-fn causing_steps(run: &Run) -> Vec<&ExecutedStep> {
+/// The indices of the faults without which the run does not fail. These do not include repairs.
+fn causing_steps(run: &Run) -> BTreeSet<usize> {
     let indices = run.diagnoses.iter().flat_map(|diagnosis| match &diagnosis.cause {
         Cause::Steps(steps) => steps.iter().map(|step| step.step).collect(),
         Cause::Together(steps) => steps.clone(),
         _ => Vec::new(),
     });
-    BTreeSet::from_iter(indices).into_iter().map(|index| &run.steps[index]).collect()
+    indices.collect()
 }
 
 /// Runs the case again with a recording, or says why that does not show the same failure.

@@ -123,6 +123,7 @@ fn an_early_commit_is_found_and_named() {
     let calls = ["billing poll orders: offset ", "billing commit orders: through offset ", file!()];
     assert_has(&text, &["Last calls of billing before step `step-1`", "Report:", "Replay:"]);
     assert_has(&text, &calls);
+    assert_has(&text, &["(then at ", ": start billing)"]);
 }
 
 #[test]
