@@ -26,6 +26,7 @@ mod diagnostics;
 mod executor;
 pub mod fs;
 mod guards;
+mod handover;
 mod journal;
 pub mod net;
 mod process;

@@ -12,10 +12,11 @@ use tracing::Dispatch;
 use world::guests::GuestEvent;
 
 use crate::guards;
+use crate::handover::Handover;
 use crate::process::ProcessId;
 use crate::programs::Program;
 use crate::state::{RunState, emit, fail, now};
-use crate::threads::{self, Handover};
+use crate::threads;
 
 /// The most tasks that run before the simulation executes their requests.
 const POLLS_PER_TICK: usize = 64;
