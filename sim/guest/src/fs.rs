@@ -4,7 +4,8 @@
 //! the names of files, and only the data that was synced or is older than about 30 s. After a
 //! `torn_tail` step, it also keeps the file that was written last, and damages its last append; if
 //! other files have unsynced data, only on some seeds. After a `lose_renames` step, it reverts the
-//! changes to unsynced directories. Until then, as on ext4, any completed sync makes them durable.
+//! changes to unsynced directories, but a sync of a file keeps that file's creation and all earlier
+//! changes to directories themselves. Without the step, as on ext4, any sync keeps every name.
 //!
 //! Every function fails like its counterpart if a path is missing. Disk errors only affect writes
 //! and syncs.

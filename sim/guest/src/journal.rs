@@ -201,7 +201,10 @@ impl Journal {
                         "create" | "create or truncate" | "mkdir" => true,
                         // An existing file is opened like this for each append.
                         "create or open" if opened.insert((entry.process, &call.object)) => true,
-                        "rename" | "remove" | "rmdir" => true,
+                        "rename" | "remove" | "rmdir" => {
+                            opened.retain(|(process, _)| *process != entry.process);
+                            true
+                        }
                         "sync" => false,
                         _ => *renamed,
                     };

@@ -131,9 +131,14 @@ impl File {
         self.bytes.flip((bit / 8) as usize, 1 << (bit % 8));
     }
 
-    /// The number of the last change that is not durable.
+    /// The number of the last change that is not durable. The creation of an empty file is none.
     pub(super) fn last_unsynced(&self) -> Option<u64> {
-        self.undo.back().map(|undo| undo.number)
+        let last = self.undo.iter().rfind(|undo| match &undo.change {
+            Change::Appended { from } => *from < self.bytes.len(),
+            Change::Wrote { .. } => true,
+            Change::Truncated { tail, .. } => !tail.is_empty(),
+        });
+        last.map(|undo| undo.number)
     }
 
     /// Simulates a power loss. A prefix of the changes survives, and the last surviving change may

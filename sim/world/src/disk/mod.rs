@@ -730,7 +730,7 @@ impl SimDisk {
         let pending = self.directory.pending_len() as u64;
         let kept = if self.lose_renames || pending == 0 {
             0
-        } else if self.is_worst_case && !self.torn_tail {
+        } else if self.is_worst_case {
             pending
         } else {
             self.damage_rng.between(0, pending)

@@ -1,7 +1,7 @@
 //! Writes the message for a run that did not pass. This replays, shrinks and diagnoses the run, and
 //! saves its scenario and its HTML report.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{ControlFlow, RangeInclusive};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -12,7 +12,8 @@ use machine::Instant;
 use render::{html, text};
 use report::diagnosis::Cause;
 use report::replay::Build;
-use report::run::{Run, Verdict, Violation};
+use report::run::{ExecutedStep, Run, Verdict, Violation};
+use report::run_data;
 use report::style::{Style, format_seconds, pluralize};
 use runner::on_new_thread;
 use scenario::record;
@@ -126,17 +127,17 @@ fn last_actions(case: &TestCase, run: &Run) -> String {
     };
 
     let mut text = String::new();
-    for index in causing_steps(run) {
-        let step = &run.steps[index];
-        for guest in &step.nodes {
-            let mut title = format!("Last calls of {guest} before step `{}`", step.id);
-            // This shows how long the fault lasted.
-            let mut later = run.steps.iter().filter(|other| other.at > step.at);
-            if let Some(next) = later.find(|it| it.had_effect() && it.nodes.contains(guest)) {
-                title += &format!(" (then at {}: {})", format_seconds(next.at), next.action);
-            }
-            text += &section(title, journal.last_actions(guest, instant(step.at), LAST_ACTIONS));
+    // A power loss comes last among the steps that wait for one call, and stands for all of them.
+    let mut hits = BTreeMap::new();
+    for step in causing_steps(run) {
+        hits.extend(step.nodes.iter().map(|guest| ((step.at, guest), step)));
+    }
+    for ((at, guest), step) in hits {
+        let mut title = format!("Last calls of {guest} before step `{}`", step.id);
+        if let Some(end) = end_of_fault(run, step) {
+            title += &format!(", which lasted until {end}");
         }
+        text += &section(title, journal.last_actions(guest, instant(at), LAST_ACTIONS));
     }
     if text.is_empty() {
         let guests = case.scenario.guests.iter();
@@ -146,14 +147,25 @@ fn last_actions(case: &TestCase, run: &Run) -> String {
     text
 }
 
-/// The indices of the faults without which the run does not fail. These do not include repairs.
-fn causing_steps(run: &Run) -> BTreeSet<usize> {
+/// Words the time at which the nodes had recovered from a step, if it had a duration.
+fn end_of_fault(run: &Run, step: &ExecutedStep) -> Option<String> {
+    let recording = run_data::recording(run)?;
+    let is_same = |id, at| id == &step.id && Duration::from_micros(at) == step.at;
+    let recorded = recording.steps.iter().find(|it| is_same(&it.id, it.at))?;
+    if recorded.until >= recording.end {
+        return Some("the run ended".to_owned());
+    }
+    (recorded.at < recorded.until).then(|| format_seconds(Duration::from_micros(recorded.until)))
+}
+
+/// The faults without which the run does not fail, ordered by time. These do not include repairs.
+fn causing_steps(run: &Run) -> Vec<&ExecutedStep> {
     let indices = run.diagnoses.iter().flat_map(|diagnosis| match &diagnosis.cause {
         Cause::Steps(steps) => steps.iter().map(|step| step.step).collect(),
         Cause::Together(steps) => steps.clone(),
         _ => Vec::new(),
     });
-    indices.collect()
+    BTreeSet::from_iter(indices).into_iter().map(|index| &run.steps[index]).collect()
 }
 
 /// Runs the case again with a recording, or says why that does not show the same failure.

@@ -92,6 +92,12 @@ impl Attempt {
         let mut attempts = vec![long(Round::Pause, Fault::Pause)];
         if point.is_before {
             attempts.push(brief(Round::CrashBefore, crash));
+            if point.operation == "sync" {
+                // This is the last moment at which a name can be lost.
+                let at_risk = point.visits.iter().find(|visit| visit.has_unsynced_name).cloned();
+                let attempt = brief(Round::CrashAtOtherVisits, Fault::LostRename);
+                attempts.extend(at_risk.map(|visit| Self { visit, ..attempt }));
+            }
             attempts.extend(match point.operation {
                 _ if !point.is_disk_call => Some(long(Round::FailedCall, Fault::Isolate)),
                 "read" => None,

@@ -123,7 +123,7 @@ fn an_early_commit_is_found_and_named() {
     let calls = ["billing poll orders: offset ", "billing commit orders: through offset ", file!()];
     assert_has(&text, &["Last calls of billing before step `step-1`", "Report:", "Replay:"]);
     assert_has(&text, &calls);
-    assert_has(&text, &["(then at ", ": start billing)"]);
+    assert!(text.contains("which lasted until ") && !text.contains("the run ended"), "{text}");
 }
 
 #[test]
@@ -377,6 +377,55 @@ fn an_unsynced_marker_and_a_record_that_overtakes_its_data_are_found() -> Result
     }
     let result = without_cluster().guest_server("a", commits).build()?.seeds(1..=6).search();
     assert!(result.is_err_and(|it| it.to_string().contains("committed data is durable")));
+    Ok(())
+}
+
+#[test]
+fn a_marker_that_is_acknowledged_just_before_its_sync_is_found() {
+    async fn marks(is_second: bool) -> io::Result<()> {
+        let is_marked = fs::read("marker").await.is_ok();
+        always(is_marked || ACKNOWLEDGED.with(|last| *last == 0), "the marker is durable");
+        ACKNOWLEDGED.with(|last| *last = 0);
+        sleep(secs(1)).await;
+        let directory = fs::File::open("/").await?;
+        if is_second {
+            fs::File::options().create(true).write(true).open("marker").await?;
+            fs::remove_file("marker").await?;
+            directory.sync_all().await?;
+        }
+        fs::File::options().create(true).write(true).open("marker").await?;
+        ACKNOWLEDGED.with(|last| *last = 1);
+        directory.sync_all().await
+    }
+    for is_second in [false, true] {
+        let scenario = without_cluster().guest_server("a", move || marks(is_second));
+        let text = format!("{:#}", found_by_search(scenario));
+        assert_has(&text, &["the marker is durable", "`step-2`, which lasted until the run ended"]);
+        assert_eq!(text.matches("Last calls").count(), 1, "{text}");
+    }
+}
+
+#[test]
+fn the_first_write_to_a_new_file_is_torn_on_every_seed() -> Result<(), ScenarioError> {
+    async fn writes(has_lock: bool) -> io::Result<()> {
+        let stored = fs::read("record").await.unwrap_or_default();
+        always(stored.is_empty() || stored == [1; 64], "the record is whole");
+        if has_lock {
+            // It is never synced, but has no data to lose.
+            fs::File::create("lock").await?;
+            fs::File::open("/").await?.sync_all().await?;
+        }
+        let mut file = fs::File::create("record").await?;
+        file.write_all(&[1; 64]).await?;
+        file.flush().await
+    }
+    for has_lock in [true, false] {
+        let steps = [torn_tail("a").at(secs(1)), power_loss("a").at(secs(2)).lasting(secs(1))];
+        let builder = without_cluster().guest_server("a", move || writes(has_lock)).steps(steps);
+        for run in builder.build()?.seeds(1..=8).run_unchecked()? {
+            assert!(run.guest_failure().is_some(), "seed {}, lock: {has_lock}", run.seed);
+        }
+    }
     Ok(())
 }
 
