@@ -28,6 +28,8 @@ pub struct Call {
     pub(crate) operation: &'static str,
     /// A path, an address or a topic.
     pub(crate) object: String,
+    /// The new path, for a rename.
+    pub(crate) renames_to: Option<String>,
     pub(crate) place: &'static Location<'static>,
     pub(crate) is_disk_call: bool,
     /// Whether the caller loses a result if it is cancelled while the process halts after the call.
@@ -47,7 +49,14 @@ impl Call {
         object: &str,
     ) -> Self {
         let object = object.to_owned();
-        Self { operation, object, place, is_disk_call: false, is_cancel_safe: false }
+        Self {
+            operation,
+            object,
+            renames_to: None,
+            place,
+            is_disk_call: false,
+            is_cancel_safe: false,
+        }
     }
 
     pub(crate) fn on_disk(self) -> Self {

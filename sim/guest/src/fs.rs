@@ -1,11 +1,11 @@
 //! Files on the calling guest's simulated disk, with the names and signatures of `tokio::fs`.
 //!
 //! The disk starts empty, and relative paths start at `/`. Files survive a kill. A power loss keeps
-//! the names of files, and only the data that was synced or is older than about 30 s. After a
+//! names and truncations, and only the data that was synced or is older than about 30 s. After a
 //! `torn_tail` step, it also keeps the file that was written last, and damages its last append; if
-//! other files have unsynced data, only on some seeds. After a `lose_renames` step, it reverts the
-//! changes to unsynced directories, but a sync of a file keeps that file's creation and all earlier
-//! changes to directories themselves. Without the step, as on ext4, any sync keeps every name.
+//! other files have unsynced data, only on some seeds. After a `lose_renames` step, it reverts
+//! unsynced truncations and the changes to unsynced directories. A sync of a file still keeps that
+//! file's creation, and all earlier changes to directories themselves.
 //!
 //! Every function fails like its counterpart if a path is missing. Disk errors only affect writes
 //! and syncs.
@@ -191,7 +191,9 @@ pub fn rename(
     to: impl AsRef<Path>,
 ) -> impl Future<Output = io::Result<()>> {
     let (from, to) = (absolute(from), absolute(to));
-    disk_call("rename", &format!("{from} to {to}")).run(rename_now(from, to), describe_result)
+    let mut call = disk_call("rename", &format!("{from} to {to}"));
+    call.renames_to = Some(to.clone());
+    call.run(rename_now(from, to), describe_result)
 }
 
 async fn rename_now(from: String, to: String) -> io::Result<()> {

@@ -1,28 +1,20 @@
-//! Records what guests do. That shows where two runs of one seed diverge, what a guest did before a
-//! fault, and which calls a fault can be aimed at.
+//! Records what guests do. That shows where two runs of one seed diverge, and what a guest did
+//! before a fault.
 
 use std::cell::Cell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::hash::{DefaultHasher, Hasher};
 use std::panic::Location;
 
 use machine::Instant;
 use world::RevertedFile;
-use world::guests::{CallPoint, GuestRun, Visit};
+use world::guests::GuestRun;
 
 use crate::calls::Call;
 use crate::process::Process;
 use crate::state::RunState;
 
-/// The most visits of a point that differ in what preceded them.
-const CONTEXTS_MAX: usize = 4;
-/// Of the visits of a point at one time, those from this one on count as alike.
-const ORDINAL_MAX: usize = 3;
-/// The most objects of one call, which may use a random name each time.
-const OBJECTS_MAX: usize = 4;
-
-type Place = &'static Location<'static>;
+pub(crate) type Place = &'static Location<'static>;
 
 thread_local! {
     pub(crate) static IS_RECORDED: Cell<bool> = const { Cell::new(false) };
@@ -30,16 +22,16 @@ thread_local! {
 
 #[derive(Debug, PartialEq)]
 pub(crate) struct Entry {
-    guest: String,
+    pub guest: String,
     /// An index into [`RunState::processes`].
-    process: Option<usize>,
-    is_restarted: bool,
-    at: Instant,
-    action: Action,
+    pub process: Option<usize>,
+    pub is_restarted: bool,
+    pub at: Instant,
+    pub action: Action,
 }
 
 #[derive(Debug, PartialEq)]
-enum Action {
+pub(crate) enum Action {
     Call {
         call: Call,
         point_before: Option<String>,
@@ -57,13 +49,13 @@ enum Action {
 }
 
 #[derive(Debug, PartialEq)]
-enum CallResult {
+pub(crate) enum CallResult {
     /// The call is in progress, or was cancelled.
     Pending,
     /// The call has returned without doing anything.
     Empty,
     /// `entries` is the length of the journal at that moment.
-    Returned { visit: Visit, description: String, entries: usize },
+    Returned { at: Instant, point: String, description: String, entries: usize },
 }
 
 /// Records what power losses have discarded so far.
@@ -131,8 +123,7 @@ impl Process {
             let entries = journal.len();
             if let Action::Call { result, .. } = &mut journal[index].action {
                 *result = returned.map_or(CallResult::Empty, |(point, description)| {
-                    let visit = Visit { at: run.now.get(), point, has_unsynced_name: false };
-                    CallResult::Returned { visit, description, entries }
+                    CallResult::Returned { at: run.now.get(), point, description, entries }
                 });
             }
         });
@@ -141,7 +132,7 @@ impl Process {
 
 /// The actions of the guests in one run, each with its time.
 #[derive(Debug)]
-pub struct Journal(Vec<Entry>);
+pub struct Journal(pub(crate) Vec<Entry>);
 
 impl Journal {
     /// Records the run that `run` executes on this thread. Recording does not change it.
@@ -163,12 +154,14 @@ impl Journal {
         let own = self.0[..end].iter().filter(|entry| entry.guest == guest && entry.is_shown());
         let mut lines = Vec::from_iter(own.rev().take(count).map(|entry| entry.line(end, until)));
         lines.reverse();
+        // A call has the time of its return, which may follow the calls of other tasks.
+        lines.sort_by_key(|(at, _)| *at);
 
         let reverted = self.0.iter().filter(|entry| {
             entry.guest == guest && entry.at == until && matches!(entry.action, Action::Reverted(_))
         });
         lines.extend(reverted.map(|entry| entry.line(end, until)));
-        lines
+        lines.into_iter().map(|(_, line)| line).collect()
     }
 
     /// The first action that differs, as it is in each of the two runs.
@@ -176,156 +169,30 @@ impl Journal {
         let mut indices = 0..self.0.len().max(other.0.len());
         let index = indices.find(|index| self.0.get(*index) != other.0.get(*index))?;
         Some([self, other].map(|run| match run.0.get(index) {
-            Some(entry) => entry.line(usize::MAX, Instant::NEVER),
+            Some(entry) => entry.line(usize::MAX, Instant::NEVER).1,
             None => "no further action".to_owned(),
         }))
-    }
-
-    /// The points before and after the calls, in the order in which they were first reached. Their
-    /// visits are before `until`.
-    pub fn call_points(&self, until: Instant) -> Vec<CallPoint> {
-        let mut points = Points::default();
-        let mut previous = BTreeMap::new();
-        let mut renames = BTreeMap::new();
-        let mut opened = BTreeSet::new();
-        for entry in self.0.iter().filter(|entry| entry.is_shown()) {
-            let context = previous.insert(entry.process, entry.context());
-            let Action::Call { call, point_before, result } = &entry.action else { continue };
-            let renamed: &mut bool = renames.entry(entry.process).or_default();
-            let before = point_before
-                .clone()
-                .map(|point| (true, Visit { at: entry.at, point, has_unsynced_name: *renamed }));
-            let after = match result {
-                CallResult::Returned { visit, .. } => {
-                    *renamed = match call.operation {
-                        "create" | "create or truncate" | "mkdir" => true,
-                        // An existing file is opened like this for each append.
-                        "create or open" if opened.insert((entry.process, &call.object)) => true,
-                        "rename" | "remove" | "rmdir" => {
-                            opened.retain(|(process, _)| *process != entry.process);
-                            true
-                        }
-                        "sync" => false,
-                        _ => *renamed,
-                    };
-                    Some((false, Visit { has_unsynced_name: *renamed, ..visit.clone() }))
-                }
-                CallResult::Pending | CallResult::Empty => None,
-            };
-            for (is_before, visit) in before.into_iter().chain(after) {
-                if let Some(visits) = points.visits_of(entry, call, is_before)
-                    && visit.at < until
-                {
-                    visits.add(context, visit);
-                }
-            }
-        }
-        let points = points.all.into_iter();
-        points.map(|(point, visits)| CallPoint { visits: visits.chosen(), ..point }).collect()
-    }
-}
-
-/// What identifies the code that made an entry.
-type Context = (&'static str, Option<Place>);
-
-/// The points of a journal so far.
-#[derive(Default)]
-struct Points {
-    all: Vec<(CallPoint, Visits)>,
-    /// How often the first process of its guest has reached each point.
-    first_process_counts: BTreeMap<(String, Place), usize>,
-}
-
-impl Points {
-    /// Returns `None` if the call has already had [`OBJECTS_MAX`] other objects.
-    fn visits_of(&mut self, entry: &Entry, call: &Call, is_before: bool) -> Option<&mut Visits> {
-        let name = call.point(&entry.guest, is_before);
-        let count = self.first_process_counts.entry((name.clone(), call.place)).or_default();
-        *count += usize::from(!entry.is_restarted);
-        let is_in_recovery = entry.is_restarted && *count <= 1;
-
-        let alike = Vec::from_iter((0..self.all.len()).filter(|index| {
-            let other = &self.all[*index].0;
-            (other.place, other.operation, other.is_before, other.is_in_recovery, &other.guest)
-                == (call.place, call.operation, is_before, is_in_recovery, &entry.guest)
-        }));
-        if let Some(index) = alike.iter().find(|index| self.all[**index].0.name == name) {
-            return Some(&mut self.all[*index].1);
-        }
-        if alike.len() == OBJECTS_MAX {
-            return None;
-        }
-        let point = CallPoint {
-            name,
-            guest: entry.guest.clone(),
-            operation: call.operation,
-            place: call.place,
-            is_before,
-            is_disk_call: call.is_disk_call,
-            is_in_recovery,
-            visits: Vec::new(),
-        };
-        Some(&mut self.all.push_mut((point, Visits::default())).1)
-    }
-}
-
-/// The visits of one point.
-#[derive(Default)]
-struct Visits {
-    /// By the previous action, the number of earlier visits at the same time, and whether a name
-    /// is at risk.
-    by_context: BTreeMap<(Option<Context>, usize, bool), Vec<Visit>>,
-    /// The time of the last visit, and the number of visits at that time.
-    last: Option<(Instant, usize)>,
-}
-
-impl Visits {
-    fn add(&mut self, context: Option<Context>, visit: Visit) {
-        let ordinal = self.last.filter(|(at, _)| *at == visit.at).map_or(0, |(_, count)| count) + 1;
-        self.last = Some((visit.at, ordinal));
-        let key = (context, ordinal.min(ORDINAL_MAX), visit.has_unsynced_name);
-        self.by_context.entry(key).or_default().push(visit);
-    }
-
-    /// The median visit of the most frequent context and of the rarest ones, and then the first.
-    fn chosen(self) -> Vec<Visit> {
-        let mut contexts = Vec::from_iter(self.by_context.into_values());
-        let first = contexts.iter().flatten().min().cloned();
-        // Source paths differ between machines, so their order must not matter.
-        contexts.sort_by_key(|visits| (visits.len(), visits[0].clone()));
-        let most_frequent = contexts.pop();
-        let contexts = most_frequent.iter().chain(&contexts).take(CONTEXTS_MAX);
-        let mut chosen = Vec::from_iter(contexts.map(|visits| visits[visits.len() / 2].clone()));
-        chosen.extend(first.filter(|first| !chosen.contains(first)));
-        chosen
     }
 }
 
 impl Entry {
-    fn is_shown(&self) -> bool {
+    pub fn is_shown(&self) -> bool {
         !matches!(
             self.action,
             Action::Call { result: CallResult::Empty, .. } | Action::Halt | Action::Reverted(_)
         )
     }
 
-    fn context(&self) -> Context {
-        match &self.action {
-            Action::Call { call, .. } => (call.operation, Some(call.place)),
-            Action::Note { place, .. } => ("", *place),
-            Action::Halt | Action::End | Action::Reverted(_) => ("", None),
-        }
-    }
-
-    /// Describes the entry as it was at `now`, when the journal had this length.
-    fn line(&self, length: usize, now: Instant) -> String {
+    /// Describes the entry as it was at `now`, when the journal had this length. Also returns the
+    /// time with which the line begins.
+    fn line(&self, length: usize, now: Instant) -> (Instant, String) {
         let (at, text, place) = match &self.action {
             Action::Call { call, result, .. } => {
                 let (at, result) = match result {
-                    CallResult::Returned { visit, description, entries }
-                        if *entries <= length && visit.at <= now =>
+                    CallResult::Returned { at, description, entries, .. }
+                        if *entries <= length && *at <= now =>
                     {
-                        (visit.at, description.as_str())
+                        (*at, description.as_str())
                     }
                     CallResult::Empty => (self.at, "returned nothing"),
                     _ => (self.at, "still waiting, or cancelled"),
@@ -336,10 +203,12 @@ impl Entry {
             Action::Note { text, place } => (self.at, text.clone(), *place),
             Action::Halt => (self.at, "is hit by a step".to_owned(), None),
             Action::End => (self.at, "goes down".to_owned(), None),
-            Action::Reverted(file) => return format!("{}  {}", time(self.at), discarded(file)),
+            Action::Reverted(file) => {
+                return (self.at, format!("{}  {}", time(self.at), discarded(file)));
+            }
         };
         let place = place.map(|at| format!("  ({}:{})", at.file(), at.line())).unwrap_or_default();
-        format!("{}  {} {text}{place}", time(at), self.guest)
+        (at, format!("{}  {} {text}{place}", time(at), self.guest))
     }
 }
 

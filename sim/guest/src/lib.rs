@@ -20,6 +20,7 @@
 #![cfg(feature = "madsim")]
 #![warn(missing_docs)]
 
+mod call_points;
 mod calls;
 mod client;
 mod diagnostics;

@@ -113,8 +113,10 @@ pub struct Visit {
     /// The coverage point. It ends with a number, such as `(2)`, unless this is the first visit at
     /// this time.
     pub point: String,
-    /// Whether the process has created, renamed or removed a file since its last sync.
-    pub has_unsynced_name: bool,
+    /// When the process made its oldest unsynced creation, truncation, rename or removal.
+    pub unsynced_name_since: Option<Instant>,
+    /// Before a disk call: when the process made its next one, and the point before that.
+    pub next_disk_call: Option<(Instant, String)>,
 }
 
 /// A topic that a guest has consumed, or for which it has created a producer.

@@ -127,8 +127,9 @@ impl<M: Machine> World<M> {
         self.state.tcp.half_closing_nodes.push(node.0);
     }
 
-    /// Makes a missing sync fail on every seed: a power loss keeps the node's directory operations,
-    /// and discards all unsynced data. With torn tails, it keeps the file that was written last.
+    /// Makes a missing sync fail on every seed: a power loss keeps the node's directory operations
+    /// and truncations, and discards all unsynced data. With torn tails, it keeps the file that was
+    /// written last.
     pub fn assume_worst_power_loss(&mut self, node: NodeId) {
         let disks = self.state.nodes[node.0 as usize].disks.all_mut();
         disks.for_each(|disk| disk.assume_worst_power_loss());

@@ -225,25 +225,46 @@ impl Directory {
     pub(super) fn commit(
         &mut self,
         number: u64,
-        mut chosen: impl FnMut(&DirectoryOp) -> bool,
+        mut chosen: impl FnMut(u64, &DirectoryOp) -> bool,
     ) -> Vec<FileId> {
         let mut lost_name = Vec::new();
         let Self { durable, pending_ops, .. } = self;
         // Fast path: usually all operations are selected.
-        while let Some((_, op)) = pending_ops.pop_front_if(|(at, op)| *at <= number && chosen(op)) {
+        while let Some((_, op)) =
+            pending_ops.pop_front_if(|(at, op)| *at <= number && chosen(*at, op))
+        {
             lost_name.extend(durable.apply(op));
         }
         if pending_ops.front().is_none_or(|(at, _)| *at > number) {
             return lost_name;
         }
         pending_ops.retain(|(at, op)| {
-            let take = *at <= number && chosen(op);
+            let take = *at <= number && chosen(*at, op);
             if take {
                 lost_name.extend(durable.apply(op.clone()));
             }
             !take
         });
         lost_name
+    }
+
+    /// The numbers of the selected operations up to `number`, and of earlier ones on their paths.
+    /// No file system creates a file before it has renamed the one that had its name.
+    pub(super) fn with_predecessors(
+        &self,
+        number: u64,
+        mut chosen: impl FnMut(&DirectoryOp) -> bool,
+    ) -> BTreeSet<u64> {
+        let mut numbers = BTreeSet::new();
+        let mut paths: Vec<&str> = Vec::new();
+        for (at, op) in self.pending_ops.iter().rev().filter(|(at, _)| *at <= number) {
+            let precedes = |path: &str| paths.iter().any(|later| path_below(later, path).is_some());
+            if chosen(op) || op.paths().into_iter().any(precedes) {
+                numbers.insert(*at);
+                paths.extend(op.paths());
+            }
+        }
+        numbers
     }
 
     /// All files that are still linked. Called after a power loss.
@@ -276,14 +297,17 @@ impl Directory {
 impl DirectoryOp {
     /// Whether the operation changes this directory.
     pub(super) fn is_in(&self, dir: &str) -> bool {
+        self.paths().into_iter().any(|path| parent_dir(path) == dir)
+    }
+
+    /// The old and the new path, which only differ for a rename.
+    fn paths(&self) -> [&str; 2] {
         match self {
             Self::Create { path, .. }
             | Self::Remove { path, .. }
             | Self::MakeDir { path }
-            | Self::RemoveDir { path } => parent_dir(path) == dir,
-            Self::Rename { from, to, .. } | Self::RenameDir { from, to } => {
-                parent_dir(from) == dir || parent_dir(to) == dir
-            }
+            | Self::RemoveDir { path } => [path, path],
+            Self::Rename { from, to, .. } | Self::RenameDir { from, to } => [from, to],
         }
     }
 }

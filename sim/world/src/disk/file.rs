@@ -12,8 +12,14 @@ use super::chunked_bytes::{ChunkedBytes, RecentChunks};
 #[derive(Clone, Copy)]
 pub(super) enum Survivors {
     None,
-    All { tears: bool },
-    RandomPrefix { may_tear: bool },
+    /// Only truncations. A file system records one like a name, ahead of the data.
+    Truncation,
+    All {
+        tears: bool,
+    },
+    RandomPrefix {
+        may_tear: bool,
+    },
 }
 
 #[derive(Default)]
@@ -142,30 +148,35 @@ impl File {
     }
 
     /// Simulates a power loss. A prefix of the changes survives, and the last surviving change may
-    /// be torn if it is an append. Returns whether a change was lost or damaged.
-    pub(super) fn power_loss(&mut self, survivors: Survivors, damage: &mut Rng) -> bool {
+    /// be torn if it is an append.
+    pub(super) fn power_loss(&mut self, survivors: Survivors, damage: &mut Rng) {
         if self.undo.is_empty() {
-            return false;
+            return;
         }
         let (kept, tears) = match survivors {
-            Survivors::None => (0, false),
+            Survivors::None | Survivors::Truncation => (0, false),
             Survivors::All { tears } => (self.undo.len(), tears),
             Survivors::RandomPrefix { may_tear } => {
                 (damage.between(0, self.undo.len() as u64) as usize, may_tear)
             }
         };
-        let mut is_changed = kept < self.undo.len();
+        let mut shortest = usize::MAX;
         while self.undo.len() > kept {
             let undo = self.undo.pop_back().expect("the undo log is longer than the kept prefix");
+            if let Change::Truncated { to, .. } = undo.change {
+                shortest = shortest.min(to);
+            }
             self.revert(undo.change);
+        }
+        if matches!(survivors, Survivors::Truncation) {
+            self.bytes.truncate(shortest.min(self.bytes.len()));
         }
         if let Some(Undo { change: Change::Appended { from }, .. }) = self.undo.back()
             && tears
         {
-            is_changed |= self.tear(*from, matches!(survivors, Survivors::All { .. }), damage);
+            self.tear(*from, matches!(survivors, Survivors::All { .. }), damage);
         }
         self.undo.clear();
-        is_changed
     }
 
     fn revert(&mut self, change: Change) {
@@ -180,12 +191,12 @@ impl File {
     }
 
     /// Simulates a torn write for the append at `from`: the appended data is truncated, gets a
-    /// zero-filled hole, or stays intact. Returns whether it was damaged.
-    fn tear(&mut self, from: usize, is_certain: bool, damage: &mut Rng) -> bool {
+    /// zero-filled hole, or stays intact.
+    fn tear(&mut self, from: usize, is_certain: bool, damage: &mut Rng) {
         let from = from as u64;
         let end = self.bytes.len() as u64;
         if from == end {
-            return false;
+            return;
         }
         match damage.below(if is_certain { 2 } else { 3 }) {
             0 => self.bytes.truncate(damage.between(from, end - 1) as usize),
@@ -194,8 +205,7 @@ impl File {
                 let stop = damage.between(start + 1, end);
                 self.bytes.write(start as usize, &vec![0; (stop - start) as usize]);
             }
-            _ => return false,
+            _ => {}
         }
-        true
     }
 }

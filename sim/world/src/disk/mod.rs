@@ -256,8 +256,14 @@ impl SimDisk {
     }
 
     /// Makes directory operations durable, and deletes files that have no links left.
-    fn commit_directory(&mut self, covers_up_to: u64, chosen: impl FnMut(&DirectoryOp) -> bool) {
-        for file in self.directory.commit(covers_up_to, chosen) {
+    fn commit_directory(&mut self, covers_up_to: u64, chosen: impl Fn(&DirectoryOp) -> bool) {
+        let numbers = (self.is_worst_case && self.lose_renames)
+            .then(|| self.directory.with_predecessors(covers_up_to, &chosen));
+        let is_committed = |number, op: &DirectoryOp| match &numbers {
+            Some(numbers) => numbers.contains(&number),
+            None => chosen(op),
+        };
+        for file in self.directory.commit(covers_up_to, is_committed) {
             if !self.directory.is_linked(file) {
                 self.files.remove(&file);
                 self.uncached.remove(&file);
@@ -748,10 +754,15 @@ impl SimDisk {
             } else if self.torn_tail && file.last_unsynced() == latest {
                 // A write that overtakes those to other files does its harm if it is intact.
                 Survivors::All { tears: unsynced.len() == 1 || self.damage_rng.random_ratio(1, 2) }
-            } else {
+            } else if self.lose_renames {
                 Survivors::None
+            } else {
+                Survivors::Truncation
             };
-            if file.power_loss(survivors, &mut self.damage_rng) {
+            // Only the reports of guests, whose files are small, name what has changed.
+            let contents = self.is_worst_case.then(|| file.read(0, usize::MAX));
+            file.power_loss(survivors, &mut self.damage_rng);
+            if contents.is_some_and(|before| before != file.read(0, usize::MAX)) {
                 changed.insert(*id);
             }
         }

@@ -105,7 +105,7 @@ impl UserCodeRun for RunningGuests {
     }
 
     fn on_step(&self, step: &PlannedStep, faults: &[Fault], deployment: &Deployment) {
-        use DiskFault::{Stall, SyncLatency, TornTail};
+        use DiskFault::{LoseRenames, Stall, SyncLatency, TornTail};
         let mut seen = self.faults.borrow_mut();
         for fault in faults {
             match fault {
@@ -113,8 +113,10 @@ impl UserCodeRun for RunningGuests {
                     seen.skewed_clocks.insert(*node);
                 }
                 // Random faults include these by default, whether or not the guests have files.
-                Fault::Disk { fault: Stall | SyncLatency { .. } | TornTail(_), .. }
-                    if step.is_best_effort => {}
+                Fault::Disk {
+                    fault: Stall | SyncLatency { .. } | TornTail(_) | LoseRenames(_),
+                    ..
+                } if step.is_best_effort => {}
                 Fault::Disk { node, .. } => seen.has_disk_fault |= self.nodes.contains(node),
                 Fault::PowerLoss { host } if !step.is_best_effort => {
                     seen.has_disk_fault |=

@@ -158,9 +158,12 @@ impl Scenario {
     /// The points for which the steps of a regression test have waited in vain.
     fn unreached_points<'s>(&'s self, run: &'s Run) -> impl Iterator<Item = &'s String> {
         let steps = self.scenario.steps.iter().filter(|_| self.is_regression_test);
-        let points = steps.filter_map(|step| match &step.when {
-            StepTime::CoveragePoint { name, .. } => Some(&name.value),
-            _ => None,
+        // Code that has been fixed to stop at a disk error never reaches the call after it.
+        let points = steps.filter(|step| !step.action.kind.is_repair()).filter_map(|step| {
+            match &step.when {
+                StepTime::CoveragePoint { name, .. } => Some(&name.value),
+                _ => None,
+            }
         });
         points.filter(|point| !run.coverage_points.contains(point))
     }

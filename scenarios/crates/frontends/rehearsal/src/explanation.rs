@@ -1,7 +1,7 @@
 //! Writes the message for a run that did not pass. This replays, shrinks and diagnoses the run, and
 //! saves its scenario and its HTML report.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::{ControlFlow, RangeInclusive};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -16,6 +16,7 @@ use report::run::{ExecutedStep, Run, Verdict, Violation};
 use report::run_data;
 use report::style::{Style, format_seconds, pluralize};
 use runner::on_new_thread;
+use scenario::action::{ActionKind, DiskAction};
 use scenario::record;
 
 use crate::guest_code::Journal;
@@ -127,17 +128,13 @@ fn last_actions(case: &TestCase, run: &Run) -> String {
     };
 
     let mut text = String::new();
-    // A power loss comes last among the steps that wait for one call, and stands for all of them.
-    let mut hits = BTreeMap::new();
-    for step in causing_steps(run) {
-        hits.extend(step.nodes.iter().map(|guest| ((step.at, guest), step)));
-    }
-    for ((at, guest), step) in hits {
-        let mut title = format!("Last calls of {guest} before step `{}`", step.id);
-        if let Some(end) = end_of_fault(run, step) {
-            title += &format!(", which lasted until {end}");
+    for step in causing_steps(run).into_iter().filter(|step| !awaits_power_loss(case, step)) {
+        let end = end_of_fault(run, step).map(|end| format!(", which lasted until {end}"));
+        let end = end.unwrap_or_default();
+        for guest in &step.nodes {
+            let title = format!("Last calls of {guest} before step `{}`{end}", step.id);
+            text += &section(title, journal.last_actions(guest, instant(step.at), LAST_ACTIONS));
         }
-        text += &section(title, journal.last_actions(guest, instant(at), LAST_ACTIONS));
     }
     if text.is_empty() {
         let guests = case.scenario.guests.iter();
@@ -145,6 +142,17 @@ fn last_actions(case: &TestCase, run: &Run) -> String {
         text = section("Last calls of each guest".to_owned(), lines.collect());
     }
     text
+}
+
+/// Whether a step only changes what a later power loss does.
+fn awaits_power_loss(case: &TestCase, step: &ExecutedStep) -> bool {
+    case.scenario.steps.iter().any(|it| {
+        it.id.value == step.id
+            && matches!(
+                it.action.kind,
+                ActionKind::Disk(DiskAction::LoseRenames { .. } | DiskAction::TornTail { .. })
+            )
+    })
 }
 
 /// Words the time at which the nodes had recovered from a step, if it had a duration.

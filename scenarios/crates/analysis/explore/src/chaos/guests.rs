@@ -9,8 +9,8 @@
 use cluster::Cluster;
 use machine::{Duration, Rng, SortedSet};
 use scenario::build::{
-    Builder, Step, full_disk, isolate, kill, lying_fsync, partition, pause, power_loss, start,
-    torn_tail,
+    Builder, Step, full_disk, isolate, kill, lose_renames, lying_fsync, partition, pause,
+    power_loss, start, torn_tail,
 };
 use scenario::chaos::{ChaosFault, ChaosSection};
 use scenario::selector::Selector;
@@ -88,6 +88,18 @@ pub(super) fn generate(
 
     let mut scenario = Builder::from(declared.clone())
         .description(&format!("Random faults generated from seed {seed}."));
+    // A power loss keeps either every unsynced name of a guest or none, and both can do harm.
+    let mut storing = space.guests.clone();
+    storing.retain(|guest| calls.iter().any(|call| call.is_disk_call && call.guest == *guest));
+    let episodes = faults.iter().chain(at_calls.iter().map(|fault| &fault.window));
+    let power_losses = episodes.filter(|fault| fault.kind == ChaosFault::PowerLoss);
+    if let Some(first) = power_losses.map(|fault| fault.at).min()
+        && !storing.is_empty()
+        && stream(seed, "names").random_ratio(1, 2)
+    {
+        let step = lose_renames(Selector::nodes(storing)).id("lose-names").at(first);
+        scenario = scenario.step(step.best_effort(true));
+    }
     for (number, fault) in faults.iter().enumerate() {
         let steps = fault.steps_with_guests(number, &generator, &names);
         scenario = scenario.steps(steps.into_iter().map(|step| step.best_effort(true)));

@@ -2,8 +2,8 @@
 
 use machine::{Duration, Instant};
 use scenario::build::{
-    Step, fail_syncs, fail_writes, isolate, kill, lose_renames, pause, power_loss, start, time_of,
-    torn_tail,
+    Step, fail_syncs, fail_writes, isolate, kill, lose_renames, pause, power_loss, repair_disk,
+    start, time_of, torn_tail,
 };
 use world::guests::{CallPoint, Visit};
 
@@ -49,6 +49,9 @@ pub(super) struct Attempt {
     fault: Fault,
     /// Whether the fault lasts until half of the `duration`, so that others have to take over.
     is_long: bool,
+    /// Whether a disk error ends at the guest's usual next call, which it only makes if it ignores
+    /// the error.
+    is_transient: bool,
 }
 
 pub(super) fn brief(duration: Duration) -> Duration {
@@ -62,6 +65,15 @@ pub(super) fn healed_at(duration: Duration) -> Instant {
 pub(super) fn describe(point: &CallPoint) -> String {
     let recovery = if point.is_in_recovery { " in its recovery" } else { "" };
     format!("{}{recovery} ({}:{})", point.name, point.place.file(), point.place.line())
+}
+
+/// Whether a crash around the call could lose or repeat data.
+pub(super) fn stores_data(point: &CallPoint) -> bool {
+    match point.operation {
+        "send to" | "commit" | "create znode" | "set znode" | "delete znode" => true,
+        "read" | "open" => false,
+        _ => point.is_disk_call,
+    }
 }
 
 impl Attempt {
@@ -85,6 +97,7 @@ impl Attempt {
             visit: typical.clone(),
             fault,
             is_long: false,
+            is_transient: false,
         };
         let long = |round, fault| Self { is_long: true, ..brief(round, fault) };
 
@@ -94,16 +107,20 @@ impl Attempt {
             attempts.push(brief(Round::CrashBefore, crash));
             if point.operation == "sync" {
                 // This is the last moment at which a name can be lost.
-                let at_risk = point.visits.iter().find(|visit| visit.has_unsynced_name).cloned();
+                let at_risk = point.visits.iter().find(|it| it.unsynced_name_since.is_some());
                 let attempt = brief(Round::CrashAtOtherVisits, Fault::LostRename);
-                attempts.extend(at_risk.map(|visit| Self { visit, ..attempt }));
+                attempts.extend(at_risk.map(|visit| Self { visit: visit.clone(), ..attempt }));
             }
-            attempts.extend(match point.operation {
-                _ if !point.is_disk_call => Some(long(Round::FailedCall, Fault::Isolate)),
-                "read" => None,
-                "sync" => Some(brief(Round::FailedCall, Fault::FailSyncs)),
-                _ => Some(brief(Round::FailedCall, Fault::FailWrites)),
-            });
+            if !point.is_disk_call {
+                attempts.push(long(Round::FailedCall, Fault::Isolate));
+            } else if point.operation != "read" {
+                let is_sync = point.operation == "sync";
+                let error = if is_sync { Fault::FailSyncs } else { Fault::FailWrites };
+                attempts.push(brief(Round::FailedCall, error));
+                if typical.next_disk_call.as_ref().is_some_and(|(_, next)| *next != typical.point) {
+                    attempts.push(Self { is_transient: true, ..brief(Round::CrashBefore, error) });
+                }
+            }
             return attempts;
         }
 
@@ -117,7 +134,7 @@ impl Attempt {
             let faults = [
                 (crash, !is_typical),
                 (Fault::Kill, !is_typical && point.is_disk_call),
-                (Fault::LostRename, visit.has_unsynced_name),
+                (Fault::LostRename, visit.unsynced_name_since.is_some()),
                 (Fault::TornWrite, point.is_disk_call && point.operation == "write"),
             ];
             for (fault, _) in faults.into_iter().filter(|(_, applies)| *applies) {
@@ -140,7 +157,7 @@ impl Attempt {
     /// The steps of this attempt's own fault.
     pub fn steps(&self, duration: Duration) -> Vec<Step> {
         let guest = &*self.point.guest;
-        let Visit { at, point, .. } = &self.visit;
+        let Visit { at, point, unsynced_name_since, next_disk_call } = &self.visit;
         let room = healed_at(duration).duration_since(*at);
         let brief = brief(duration).min(room.divided_by(2)).max(MOMENT);
 
@@ -156,16 +173,24 @@ impl Attempt {
         let at_point = |step: Step, id: &str| {
             step.id(id).on(point).starting(at.duration_since(Instant::ZERO)).within(room)
         };
-        let damage = match self.fault {
-            Fault::TornWrite => Some(torn_tail(guest)),
-            Fault::LostRename => Some(lose_renames(guest)),
+        let damage = match (self.fault, unsynced_name_since) {
+            // This is limited to this power loss, and over before the restart.
+            (Fault::TornWrite, _) => {
+                Some(at_point(torn_tail(guest), &id("damage-of")).lasting(MOMENT))
+            }
+            // Before this step, a sync of any other file or directory would keep the name.
+            (Fault::LostRename, Some(since)) => Some(
+                lose_renames(guest).id(&id("damage-of")).at(since.duration_since(Instant::ZERO)),
+            ),
             _ => None,
         };
-        // The damage is limited to this power loss, and over before the restart.
-        let damage = damage.map(|step| at_point(step, &id("damage-of")).lasting(MOMENT));
         let mut steps = Vec::from_iter(damage);
         steps.push(at_point(fault, self.id()).lasting(if self.is_long { room } else { brief }));
         if let Fault::FailWrites | Fault::FailSyncs = self.fault {
+            if let Some((at, next)) = next_disk_call.as_ref().filter(|_| self.is_transient) {
+                let repair = repair_disk(guest).id(&id("repair-after")).on(next);
+                steps.push(repair.starting(at.duration_since(Instant::ZERO)).within(brief));
+            }
             // Data whose error was ignored is only missed after a crash. The guest may also have
             // exited by then.
             let repaired = time_of(self.id()) + brief;
@@ -193,6 +218,7 @@ impl Attempt {
             Fault::LostRename => "lose the renames of",
             Fault::Pause => "pause",
             Fault::Isolate => "isolate",
+            Fault::FailWrites | Fault::FailSyncs if self.is_transient => "fail one call of",
             Fault::FailWrites => "fail the writes of",
             Fault::FailSyncs => "fail the syncs of",
         };

@@ -17,7 +17,7 @@ use scenario::build::{Builder, Step, kill};
 use scenario::record;
 use world::guests::CallPoint;
 
-use self::attempt::{Attempt, Round, brief, describe, healed_at};
+use self::attempt::{Attempt, Round, brief, describe, healed_at, stores_data};
 use crate::execution::run_checked;
 use crate::explanation::footer;
 use crate::guest_code::Journal;
@@ -76,6 +76,8 @@ struct GuestSearch {
     servers: Vec<String>,
     /// Each point that a run has reached, with the results of the attempts at it.
     tried: Vec<(CallPoint, Vec<TriedPoint>)>,
+    /// The calls of servers that store data in a run without faults.
+    storing: Vec<CallPoint>,
     passed: Vec<SweptRun>,
     /// The attempts of this seed, by round and then in the order in which they were added.
     queue: BTreeMap<(Round, usize), Attempt>,
@@ -91,7 +93,10 @@ impl GuestSearch {
         let (baseline, journal) = run_checked(case)?;
         self.passed.push(SweptRun::from(&baseline));
         self.queued.clear();
-        self.add_attempts(&journal.call_points(healed_at(duration)), &[]);
+        let points = journal.call_points(healed_at(duration));
+        self.add_attempts(&points, &[]);
+        let is_storing = |it: &CallPoint| stores_data(it) && self.servers.contains(&it.guest);
+        self.storing.extend(points.into_iter().filter(is_storing));
 
         while let Some((_, attempt)) = self.queue.pop_first() {
             let steps = attempt.steps(duration);
@@ -162,6 +167,16 @@ impl GuestSearch {
             gaps.push(format!(
                 "no fault hit {server}, because it used no file, socket or client in the first \
                  half of the `duration`. Lengthen that, use `chaos()`, or make it a `guest_client`"
+            ));
+        }
+        let is_hit = |point: &CallPoint| {
+            hit.iter().any(|(it, _)| (it.place, it.operation) == (point.place, point.operation))
+        };
+        if let Some(point) = self.storing.iter().find(|point| !is_hit(point)) {
+            gaps.push(format!(
+                "no fault hit {}, which stores data. Faults end by half of the `duration`, so \
+                 lengthen that, or make the call earlier",
+                describe(point)
             ));
         }
         for point in &baseline.sometimes {

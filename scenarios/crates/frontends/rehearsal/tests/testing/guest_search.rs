@@ -294,10 +294,20 @@ enum Counter {
     AcknowledgesBeforeSync,
     RenamesWithoutSync,
     DoesNotSyncTheDirectory,
+    SyncsAnotherDirectory,
+    IgnoresAFailedSync,
+    IgnoresAFailedWrite,
     TrustsTheLastRecord,
 }
 
+impl Counter {
+    fn ignore(self, bug: Self, error: io::Error) -> io::Result<()> {
+        if self == bug { Ok(()) } else { Err(error) }
+    }
+}
+
 async fn counter(version: Counter) -> io::Result<()> {
+    fs::create_dir_all("other").await?;
     let stored = fs::read("count").await.unwrap_or_default();
     let count = stored.first().copied().unwrap_or(0);
     always(count >= ACKNOWLEDGED.with(|last| *last), "the count is durable");
@@ -314,17 +324,18 @@ async fn counter(version: Counter) -> io::Result<()> {
 
         let mut file = fs::File::create("new").await?;
         file.write_u8(count).await?;
-        file.flush().await?;
+        file.flush().await.or_else(|error| version.ignore(Counter::IgnoresAFailedWrite, error))?;
         if version == Counter::AcknowledgesBeforeSync {
             ACKNOWLEDGED.with(|last| *last = count);
         }
         if version != Counter::RenamesWithoutSync {
-            file.sync_all().await?;
+            let synced = file.sync_all().await;
+            synced.or_else(|error| version.ignore(Counter::IgnoresAFailedSync, error))?;
         }
         fs::rename("new", "count").await?;
         if version != Counter::DoesNotSyncTheDirectory {
-            fs::File::open("count").await?.sync_all().await?;
-            fs::File::open("/").await?.sync_all().await?;
+            let directory = if version == Counter::SyncsAnotherDirectory { "other" } else { "/" };
+            fs::File::open(directory).await?.sync_all().await?;
         }
         ACKNOWLEDGED.with(|last| *last = count);
     }
@@ -335,15 +346,24 @@ async fn counter(version: Counter) -> io::Result<()> {
 fn a_missing_sync_is_found_on_every_seed() -> Result<(), ScenarioError> {
     use Counter::*;
     let with = |version| without_cluster().guest_server("counter", move || counter(version));
-    for bug in
-        [AcknowledgesBeforeSync, RenamesWithoutSync, DoesNotSyncTheDirectory, TrustsTheLastRecord]
-    {
+    for bug in [
+        AcknowledgesBeforeSync,
+        RenamesWithoutSync,
+        DoesNotSyncTheDirectory,
+        SyncsAnotherDirectory,
+        IgnoresAFailedSync,
+        IgnoresAFailedWrite,
+        TrustsTheLastRecord,
+    ] {
         for seed in 1..=6 {
             let result = with(bug).build()?.seeds(seed..=seed).search();
             assert!(result.is_err_and(|it| it.is_broken()), "{bug:?} survives seed {seed}");
         }
     }
     with(Correct).build()?.search().expect("the counter is correct");
+
+    let text = format!("{:#}", with(IgnoresAFailedSync).build()?.search().expect_err("a bug"));
+    with(Correct).build()?.replay(path_after("Scenario:", &text))?.assert_holds();
     Ok(())
 }
 
@@ -430,6 +450,45 @@ fn the_first_write_to_a_new_file_is_torn_on_every_seed() -> Result<(), ScenarioE
 }
 
 #[test]
+fn a_rotated_log_survives_and_an_unsynced_truncation_is_found() -> Result<(), ScenarioError> {
+    async fn write(path: &str) -> io::Result<()> {
+        let mut file = fs::File::create(path).await?;
+        file.write_u8(1).await?;
+        file.flush().await?;
+        file.sync_all().await?;
+        fs::File::open("/").await?.sync_all().await
+    }
+    async fn rotates() -> io::Result<()> {
+        if ACKNOWLEDGED.with(|last| *last == 1) {
+            always(fs::read("log.1").await.is_ok(), "the old log is durable");
+            return Ok(());
+        }
+        write("log").await?;
+        fs::rename("log", "log.1").await?;
+        write("log").await?;
+        ACKNOWLEDGED.with(|last| *last = 1);
+        Ok(())
+    }
+    let steps = [lose_renames("a").at(secs(0)), power_loss("a").at(secs(1)).lasting(secs(1))];
+    without_cluster().guest_server("a", rotates).steps(steps).build()?.assert_holds();
+
+    async fn empties() -> io::Result<()> {
+        if ACKNOWLEDGED.with(|last| *last == 1) {
+            always(fs::read("log").await?.is_empty(), "the log stays empty");
+            return Ok(());
+        }
+        write("log").await?;
+        fs::File::options().write(true).open("log").await?.set_len(0).await?;
+        fs::File::open("/").await?.sync_all().await?;
+        ACKNOWLEDGED.with(|last| *last = 1);
+        fs::read("log").await.map(drop)
+    }
+    let result = without_cluster().guest_server("a", empties).build()?.search();
+    assert!(result.is_err_and(|it| it.to_string().contains("the log stays empty")));
+    Ok(())
+}
+
+#[test]
 fn an_append_behind_a_torn_record_is_found() {
     async fn server() -> io::Result<()> {
         let stored = fs::read("log").await.unwrap_or_default();
@@ -485,8 +544,18 @@ fn only_the_main_task_may_unwrap_a_disk_error() -> Result<(), ScenarioError> {
 #[test]
 #[ignore = "full suite"]
 fn random_faults_find_a_compaction_in_place() -> Result<(), ScenarioError> {
-    let failure = log(Log::CompactsInPlace).build()?.chaos().seeds(1..=200).holds();
-    assert!(failure.is_err_and(|failure| failure.is_broken()));
+    let power_losses = random_faults().kinds([ChaosFault::PowerLoss]);
+    for faults in [random_faults(), power_losses] {
+        let failure = log(Log::CompactsInPlace).build()?.chaos_with(faults)?.seeds(1..=200).holds();
+        assert!(failure.is_err_and(|failure| failure.is_broken()));
+    }
+    Ok(())
+}
+
+#[test]
+fn random_faults_find_an_unsynced_directory() -> Result<(), ScenarioError> {
+    let server = without_cluster().guest_server("a", || counter(Counter::DoesNotSyncTheDirectory));
+    assert!(server.build()?.chaos().seeds(1..=50).holds().is_err_and(|it| it.is_broken()));
     Ok(())
 }
 
@@ -604,13 +673,28 @@ fn calls_that_no_fault_reached_are_listed() -> Result<(), ScenarioFailure> {
         .guest_server("a", || async {
             fs::create_dir_all("early").await?;
             sleep(secs(15)).await;
-            fs::create_dir_all("late").await
+            fs::read("late").await.ok();
+            Ok::<_, io::Error>(())
         })
         .build()?
         .search()?;
     let missed = found.points.iter().filter(|point| point.outcome == PointOutcome::NotReached);
     assert!(missed.clone().count() > 0 && missed.clone().all(|it| it.title.contains("/late")));
-    assert_has(&found.notes[0], &["these calls had none", "a: before mkdir /late"]);
+    assert_has(&found.notes[0], &["these calls had none", "a: before read /late"]);
+    Ok(())
+}
+
+#[test]
+fn a_search_that_misses_a_call_that_stores_data_does_not_pass() -> Result<(), ScenarioError> {
+    let server = || async {
+        fs::create_dir_all("early").await?;
+        sleep(secs(15)).await;
+        fs::create_dir_all("late").await
+    };
+    let result = without_cluster().guest_server("a", server).build()?.search();
+    let failure = result.expect_err("the second call was not tested");
+    assert!(!failure.is_broken());
+    assert_has(&failure.to_string(), &["INCONCLUSIVE", "before mkdir /late"]);
     Ok(())
 }
 
