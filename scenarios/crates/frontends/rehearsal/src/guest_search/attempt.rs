@@ -198,14 +198,15 @@ impl Attempt {
             steps.push(start(guest).id(&id("start-after")).at(repaired + brief).general());
         }
         if self.fault == Fault::TornWrite {
-            // What a server appends behind a damaged record is only missed at its next start.
-            let later = time_of(self.id()) + room.saturating_sub(brief.divided_by(2));
-            steps.push(
-                kill(guest)
-                    .id(&id("kill-after"))
-                    .at(later)
-                    .lasting(brief.divided_by(2).max(MOMENT)),
-            );
+            // What a server appends behind a damaged record is only missed at its next start. That
+            // comes once before a compaction is likely, and once as late as possible.
+            let down_for = brief.divided_by(2).max(MOMENT);
+            let last = room.saturating_sub(down_for);
+            let early = Some(brief.saturating_mul(3)).filter(|it| *it + down_for < last);
+            for (name, delay) in [("kill-after", early), ("last-kill-after", Some(last))] {
+                let at = delay.map(|delay| time_of(self.id()) + delay);
+                steps.extend(at.map(|at| kill(guest).id(&id(name)).at(at).lasting(down_for)));
+            }
         }
         steps.into_iter().map(|step| step.best_effort(true)).collect()
     }

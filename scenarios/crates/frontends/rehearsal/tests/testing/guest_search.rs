@@ -490,23 +490,30 @@ fn a_rotated_log_survives_and_an_unsynced_truncation_is_found() -> Result<(), Sc
 
 #[test]
 fn an_append_behind_a_torn_record_is_found() {
-    async fn server() -> io::Result<()> {
+    async fn server(compacts: bool) -> io::Result<()> {
         let stored = fs::read("log").await.unwrap_or_default();
         let whole =
             stored.chunks(64).take_while(|record| *record == [[1; 63].as_slice(), &[2]].concat());
         let mut count = whole.count() as u8;
         always(count >= ACKNOWLEDGED.with(|last| *last), "acknowledged records are readable");
         let mut file = fs::File::options().create(true).append(true).open("log").await?;
-        loop {
+        for appends in 1.. {
             sleep(millis(500)).await;
+            if compacts && appends == 3 {
+                let entries = [[1; 63].as_slice(), &[2]].concat().repeat(count.into());
+                return rewrite(&entries, false, true).await;
+            }
             file.write_all(&[[1; 63].as_slice(), &[2]].concat()).await?;
             file.flush().await?;
             file.sync_all().await?;
             count += 1;
             ACKNOWLEDGED.with(|last| *last = count);
         }
+        Ok(())
     }
-    drop(found_by_search(without_cluster().guest_server("server", server)));
+    for compacts in [false, true] {
+        drop(found_by_search(without_cluster().guest_server("a", move || server(compacts))));
+    }
 }
 
 #[test]
