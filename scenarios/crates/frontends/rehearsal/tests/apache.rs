@@ -98,6 +98,7 @@ fn conditions_of(source: &str) -> Result<Vec<Condition>, ScenarioError> {
 }
 
 #[test]
+#[ignore = "full suite"]
 fn an_absent_follower_that_has_every_record_is_not_blamed() -> Result<(), ScenarioError> {
     let source = r#"
 name     = "slow-follower"
@@ -127,6 +128,7 @@ steps = [
 }
 
 #[test]
+#[ignore = "full suite"]
 fn a_former_leader_with_a_longer_log_is_awaited() -> Result<(), ScenarioError> {
     let source = r#"
 name     = "missed-election"
