@@ -249,7 +249,8 @@ impl Directory {
     }
 
     /// The numbers of the selected operations up to `number`, and of earlier ones on their paths.
-    /// No file system creates a file before it has renamed the one that had its name.
+    /// No file system creates a file before it has renamed the one that had its name, or renames a
+    /// directory before the files in it.
     pub(super) fn with_predecessors(
         &self,
         number: u64,
@@ -258,7 +259,9 @@ impl Directory {
         let mut numbers = BTreeSet::new();
         let mut paths: Vec<&str> = Vec::new();
         for (at, op) in self.pending_ops.iter().rev().filter(|(at, _)| *at <= number) {
-            let precedes = |path: &str| paths.iter().any(|later| path_below(later, path).is_some());
+            let precedes = |path: &str| {
+                paths.iter().any(|it| path_below(it, path).or(path_below(path, it)).is_some())
+            };
             if chosen(op) || op.paths().into_iter().any(precedes) {
                 numbers.insert(*at);
                 paths.extend(op.paths());

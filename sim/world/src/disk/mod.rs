@@ -12,7 +12,8 @@
 //! As on ext4, where directory operations share one journal, any completed sync makes all earlier
 //! directory operations durable. The `LoseRenames` fault changes this: syncing a file then only
 //! persists the file's own creation and the directories created so far. Renames and removals need a
-//! sync of their directory, and a power loss before that always reverts them.
+//! sync of their directory, and a power loss before that reverts them. For a guest, an operation
+//! that becomes durable takes the earlier ones on its path with it.
 
 mod chunked_bytes;
 mod compression;

@@ -489,6 +489,27 @@ fn a_rotated_log_survives_and_an_unsynced_truncation_is_found() -> Result<(), Sc
 }
 
 #[test]
+fn a_rename_inside_a_renamed_directory_survives() -> Result<(), ScenarioError> {
+    async fn publishes() -> io::Result<()> {
+        if ACKNOWLEDGED.with(|last| *last == 1) {
+            always(fs::read("snapshot/data").await.is_ok(), "the snapshot is durable");
+            return Ok(());
+        }
+        fs::create_dir_all("new").await?;
+        fs::File::create("new/data.tmp").await?.sync_all().await?;
+        fs::rename("new/data.tmp", "new/data").await?;
+        fs::rename("new", "snapshot").await?;
+        fs::File::open("snapshot").await?.sync_all().await?;
+        fs::File::open("/").await?.sync_all().await?;
+        ACKNOWLEDGED.with(|last| *last = 1);
+        Ok(())
+    }
+    let steps = [lose_renames("a").at(secs(0)), power_loss("a").at(secs(1)).lasting(secs(1))];
+    without_cluster().guest_server("a", publishes).steps(steps).build()?.assert_holds();
+    Ok(())
+}
+
+#[test]
 fn an_append_behind_a_torn_record_is_found() {
     async fn server(compacts: bool) -> io::Result<()> {
         let stored = fs::read("log").await.unwrap_or_default();
