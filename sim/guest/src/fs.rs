@@ -6,7 +6,7 @@
 //! other files have unsynced data, only on some seeds. After a `lose_renames` step, it reverts
 //! unsynced truncations and the changes to unsynced directories. A sync of a file still keeps that
 //! file's creation, and all earlier changes to directories themselves. A change that survives also
-//! keeps the earlier ones on its path.
+//! keeps the earlier ones on, above or below its path.
 //!
 //! Every function fails like its counterpart if a path is missing. Disk errors only affect writes
 //! and syncs.

@@ -249,8 +249,8 @@ impl Directory {
     }
 
     /// The numbers of the selected operations up to `number`, and of earlier ones on their paths.
-    /// No file system creates a file before it has renamed the one that had its name, or renames a
-    /// directory before the files in it.
+    /// Operations refer to paths, so they would miss their files if they were applied in another
+    /// order, such as the rename of a directory before one inside it.
     pub(super) fn with_predecessors(
         &self,
         number: u64,

@@ -13,7 +13,7 @@
 //! directory operations durable. The `LoseRenames` fault changes this: syncing a file then only
 //! persists the file's own creation and the directories created so far. Renames and removals need a
 //! sync of their directory, and a power loss before that reverts them. For a guest, an operation
-//! that becomes durable takes the earlier ones on its path with it.
+//! that becomes durable takes the earlier ones on, above or below its path with it.
 
 mod chunked_bytes;
 mod compression;
