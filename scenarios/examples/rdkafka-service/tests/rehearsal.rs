@@ -1,5 +1,7 @@
 //! Runs the unmodified service binary against a simulated cluster, under injected faults.
 
+use std::collections::HashSet;
+
 use rehearsal::{Scenario, ScenarioFailure, build::*, results::Search};
 
 const BILLING: &str = env!("CARGO_BIN_EXE_billing");
@@ -12,12 +14,11 @@ fn search(command: Vec<&str>) -> Result<Search, ScenarioFailure> {
         .duration(secs(12))
         .cluster(cluster().controllers(1).brokers(3).topic(orders).topic(invoices))
         .application(billing.check(|orders, invoices| {
-            for order in orders {
-                if !invoices.iter().any(|invoice| invoice["value"] == order["value"]) {
-                    return Err(format!("order {} has no invoice", order["id"]));
-                }
+            let billed: HashSet<_> = invoices.iter().map(|invoice| &invoice["value"]).collect();
+            match orders.iter().find(|order| !billed.contains(&order["value"])) {
+                Some(order) => Err(format!("order {} has no invoice", order["id"])),
+                None => Ok(()),
             }
-            Ok(())
         }))
         .build()?
         .search()
