@@ -6,7 +6,8 @@
 #![expect(unsafe_code, reason = "these functions replace those of the C library")]
 
 use std::cell::Cell;
-use std::ffi::{CStr, c_char, c_int, c_void};
+use std::ffi::{CStr, c_char, c_int, c_uint, c_void};
+use std::ptr::null_mut;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
 use crate::process::ProcessId;
@@ -38,6 +39,14 @@ fn refuse(function: &str, what: &str) {
     }
 }
 
+/// Fails the run and sets `errno`, if a guest is running and `misuse` describes what it has done.
+fn is_refused(function: &str, misuse: impl FnOnce() -> Option<String>) -> bool {
+    let Some(what) = IS_IN_GUEST.get().then(misuse).flatten() else { return false };
+    refuse(function, &what);
+    errno::set_errno(errno::Errno(libc::EPERM));
+    true
+}
+
 /// Lets the guest start one thread, which the executor controls.
 pub(crate) fn allow_next_thread() {
     MAY_START_THREAD.set(true);
@@ -47,26 +56,62 @@ const USE_APPLICATION: &str =
     "To test code that needs this, such as `rdkafka`, run it as an `application`";
 
 /// Defines a function that returns `$refusal` in a guest if `$misuse` describes what it has done.
+/// It returns a `c_int`, unless another type precedes `$refusal`.
 macro_rules! guard {
-    ($(#[$cfg:meta])* $name:ident($($argument:ident: $type:ty),* $(,)?) -> $refusal:expr,
-        $misuse:expr) => {
+    ($(#[$cfg:meta])* $name:ident $arguments:tt -> $refusal:expr, $misuse:expr) => {
+        guard!($(#[$cfg])* $name $arguments: c_int = $refusal, $misuse);
+    };
+    ($(#[$cfg:meta])* $name:ident($($argument:ident: $type:ty),* $(,)?): $result:ty =
+        $refusal:expr, $misuse:expr) => {
         $(#[$cfg])*
         #[unsafe(no_mangle)]
-        unsafe extern "C" fn $name($($argument: $type),*) -> c_int {
-            if IS_IN_GUEST.get() && let Some(what) = $misuse {
-                refuse(stringify!($name), &what);
-                errno::set_errno(errno::Errno(libc::EPERM));
+        unsafe extern "C" fn $name($($argument: $type),*) -> $result {
+            if is_refused(stringify!($name), || $misuse) {
                 return $refusal;
             }
-            static ORIGINAL: AtomicPtr<c_void> = AtomicPtr::new(std::ptr::null_mut());
+            static ORIGINAL: AtomicPtr<c_void> = AtomicPtr::new(null_mut());
             let address = original(&ORIGINAL, concat!(stringify!($name), "\0"));
             // SAFETY: the original has this signature, and gets the caller's arguments.
             unsafe {
-                type Function = unsafe extern "C" fn($($type),*) -> c_int;
+                type Function = unsafe extern "C" fn($($type),*) -> $result;
                 std::mem::transmute::<*mut c_void, Function>(address)($($argument),*)
             }
         }
     };
+}
+
+/// Like `guard!`, for the variadic functions that open a file. These only let a guest read.
+macro_rules! guard_open {
+    ($(#[$cfg:meta])* $name:ident($($directory:ident: $type:ty)?)) => {
+        $(#[$cfg])*
+        #[unsafe(no_mangle)]
+        unsafe extern "C" fn $name(
+            $($directory: $type,)? path: Text, flags: c_int, mut rest: ...
+        ) -> c_int {
+            let writes = flags & libc::O_ACCMODE != libc::O_RDONLY;
+            if writes && is_refused(stringify!($name), || changes_file(path)) {
+                return -1;
+            }
+            static ORIGINAL: AtomicPtr<c_void> = AtomicPtr::new(null_mut());
+            let address = original(&ORIGINAL, concat!(stringify!($name), "\0"));
+            // SAFETY: these flags come with a mode. The original has this signature, and gets the
+            // caller's arguments.
+            unsafe {
+                let mode: c_uint = if needs_mode(flags) { rest.next_arg() } else { 0 };
+                type Function = unsafe extern "C" fn($($type,)? Text, c_int, ...) -> c_int;
+                let function = std::mem::transmute::<*mut c_void, Function>(address);
+                function($($directory,)? path, flags, mode)
+            }
+        }
+    };
+}
+
+fn needs_mode(flags: c_int) -> bool {
+    #[cfg(target_os = "linux")]
+    if flags & libc::O_TMPFILE == libc::O_TMPFILE {
+        return true;
+    }
+    flags & libc::O_CREAT != 0
 }
 
 /// The address of the C library's function. `name` ends with a null byte.
@@ -94,6 +139,28 @@ fn changes_file(path: Text) -> Option<String> {
     ))
 }
 
+fn opens_stream_for_writing(path: Text, mode: Text) -> Option<String> {
+    // SAFETY: the mode of `fopen` is a C string.
+    let mode = unsafe { CStr::from_ptr(mode) }.to_bytes();
+    changes_file(path).filter(|_| !mode.starts_with(b"r") || mode.contains(&b'+'))
+}
+
+/// Standard output and standard error may be files too, but hold no state.
+fn changes_open_file(descriptor: c_int) -> Option<String> {
+    let mut status = std::mem::MaybeUninit::<libc::stat>::uninit();
+    // SAFETY: `fstat` initialises the status if it succeeds.
+    let is_file = descriptor > libc::STDERR_FILENO
+        && unsafe {
+            libc::fstat(descriptor, status.as_mut_ptr()) == 0
+                && status.assume_init().st_mode & libc::S_IFMT == libc::S_IFREG
+        };
+    is_file.then(|| {
+        "tried to change an open file on the real disk, which no fault reaches. Use \
+         `rehearsal::guest::fs`"
+            .to_owned()
+    })
+}
+
 fn uses_network() -> Option<String> {
     Some(
         "tried to use the real network, which no fault reaches. Use `rehearsal::guest::net`".into(),
@@ -115,10 +182,30 @@ fn starts_thread() -> Option<String> {
     Some(format!("tried to start a thread, which no seed controls. {USE_APPLICATION}"))
 }
 
-// On Linux, a variadic argument is passed like a fixed one.
+guard_open!(open());
+guard_open!(openat(directory: c_int));
+guard_open!(
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    open64()
+);
+guard_open!(#[cfg(all(target_os = "linux", target_env = "gnu"))] openat64(directory: c_int));
+
+// A stream's writes stay inside the C library, so only its opening can be refused.
+guard!(fopen(path: Text, mode: Text): Opaque = null_mut(), opens_stream_for_writing(path, mode));
 guard!(#[cfg(all(target_os = "linux", target_env = "gnu"))]
-    open64(path: Text, flags: c_int, mode: libc::mode_t) -> -1,
-    changes_file(path).filter(|_| flags & libc::O_ACCMODE != libc::O_RDONLY));
+    fopen64(path: Text, mode: Text): Opaque = null_mut(), opens_stream_for_writing(path, mode));
+
+guard!(write(file: c_int, data: *const c_void, len: usize): isize = -1, changes_open_file(file));
+guard!(writev(file: c_int, parts: Opaque, count: c_int): isize = -1, changes_open_file(file));
+guard!(pwrite(file: c_int, data: Opaque, len: usize, offset: libc::off_t): isize = -1,
+    changes_open_file(file));
+guard!(#[cfg(all(target_os = "linux", target_env = "gnu"))]
+    pwrite64(file: c_int, data: Opaque, len: usize, offset: i64): isize = -1,
+    changes_open_file(file));
+guard!(ftruncate(file: c_int, len: libc::off_t) -> -1, changes_open_file(file));
+guard!(#[cfg(all(target_os = "linux", target_env = "gnu"))]
+    ftruncate64(file: c_int, len: i64) -> -1, changes_open_file(file));
+
 guard!(mkdir(path: Text, mode: libc::mode_t) -> -1, changes_file(path));
 guard!(rename(from: Text, to: Text) -> -1, changes_file(from));
 guard!(unlink(path: Text) -> -1, changes_file(path));
@@ -163,7 +250,7 @@ unsafe extern "C" fn exit(code: c_int) -> ! {
         );
         RunState::with(|run| run.progress.fail_test_binary(&what));
     }
-    static ORIGINAL: AtomicPtr<c_void> = AtomicPtr::new(std::ptr::null_mut());
+    static ORIGINAL: AtomicPtr<c_void> = AtomicPtr::new(null_mut());
     let address = original(&ORIGINAL, "exit\0");
     // SAFETY: the original has this signature.
     unsafe { std::mem::transmute::<*mut c_void, unsafe extern "C" fn(c_int) -> !>(address)(code) }

@@ -21,7 +21,6 @@ use crate::holds::assert_has;
 const REAL_FILE: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/written-by-a-guest");
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "only Linux detects real files")]
 fn the_real_machine_is_refused_with_a_remedy() {
     let calls: [(fn(), &str); 9] = [
         (|| drop(std::fs::write(REAL_FILE, "1")), "`rehearsal::guest::fs`"),
@@ -48,6 +47,47 @@ fn the_real_machine_is_refused_with_a_remedy() {
         }
     }
     assert!(!std::fs::exists(REAL_FILE).expect("the directory is readable"));
+}
+
+#[test]
+fn a_real_file_that_was_open_before_the_run_is_refused() -> io::Result<()> {
+    use std::io::{IoSlice, Write};
+    use std::os::unix::fs::FileExt;
+    use std::{fs::File, sync::Arc};
+
+    let file = Arc::new(tempfile::tempfile()?);
+    let calls: [fn(&File) -> io::Result<()>; 4] = [
+        |mut file| file.write_all(b"1"),
+        |mut file| file.write_vectored(&[IoSlice::new(b"1")]).map(drop),
+        |file| file.write_all_at(b"1", 0),
+        |file| file.set_len(1),
+    ];
+    for call in calls {
+        let file = Arc::clone(&file);
+        let builder = without_cluster().guest_server("a", move || {
+            let file = Arc::clone(&file);
+            async move { drop(call(&file)) }
+        });
+        assert_has(&brief_failure_of(builder), &["FAIL guests seed 1", "`rehearsal::guest::fs`"]);
+    }
+    assert_eq!(file.metadata()?.len(), 0);
+    Ok(())
+}
+
+#[test]
+#[expect(unsafe_code, reason = "the guest stands in for C code")]
+fn a_real_file_that_c_code_opens_is_refused() {
+    const PATH: &std::ffi::CStr = c"/dev/null";
+    // SAFETY: the arguments are C strings.
+    let calls: [fn() -> bool; 3] = [
+        || unsafe { libc::fopen(PATH.as_ptr(), c"r+".as_ptr()).is_null() },
+        || unsafe { libc::open(PATH.as_ptr(), libc::O_WRONLY) < 0 },
+        || unsafe { libc::openat(libc::AT_FDCWD, PATH.as_ptr(), libc::O_RDWR) < 0 },
+    ];
+    for call in calls {
+        let builder = without_cluster().guest_server("a", move || async move { assert!(call()) });
+        assert_has(&brief_failure_of(builder), &["`/dev/null` on the real disk"]);
+    }
 }
 
 #[track_caller]
