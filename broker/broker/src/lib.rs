@@ -14,7 +14,7 @@
 //!    application that calls `send`, and adds the records to the `RecordAccumulator`.
 //!    `Producer::drain` groups the batches that are ready by leader, `Producer::send` builds the
 //!    ProduceRequest, and `NetworkClient::send` writes it to the connection with `cx.send_with`.
-//! 2. The network delivers the request. The simulated TCP connection (`sim/world/src/tcp.rs`)
+//! 2. The network delivers the request. The simulated TCP connection (`sim/world/src/tcp`)
 //!    carries the bytes to the leader, which gets them as `Input::Received`.
 //! 3. The broker reads the request. `KafkaBroker::handle` (`kafka_broker.rs`) passes the input
 //!    to `SocketServer::handle` (`socket_server.rs`). `read_request` decodes the frame, puts the

@@ -30,24 +30,23 @@
 //! successful SYN. The accepting side is notified first. A paused process still accepts connections
 //! (its kernel does), and sees them when it resumes.
 
+mod flow_control;
+mod handshake;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use machine::{CloseReason, Conn, Context, Input, Peer};
+use machine::{CloseReason, Conn, Context, Input};
 
 use crate::connect_failures::ConnectFailures;
 use crate::event_queue::{Cause, NodeInput, Queue, QueuedEvent, SocketId};
 use crate::fault::ConnectionFilter;
 use crate::network::{Interface, Link, Network, RTO_INITIAL, RTO_MAX};
 
-/// The number of SYN retransmissions (`tcp_syn_retries`).
-const SYN_RETRIES: u32 = 6;
 /// Linux gives up once the retransmission timer has expired this many times, that is, after 15
 /// retransmissions (`tcp_retries2`).
 const RETRANSMISSIONS_MAX: u32 = 16;
-/// The delay before a zero-window probe recovers from a lost window update, in µs.
-const WINDOW_PROBE_MICROS: u64 = 1_000_000;
 const SEND_BUFFER_LIMIT: usize = Context::<'static, ()>::SEND_BUFFER_LIMIT;
 /// A placeholder for the socket of a connection that the machine has closed or knows to be closed.
 const NO_SOCKET: SocketId = SocketId::MAX;
@@ -340,6 +339,10 @@ impl Tcp {
         Some(id)
     }
 
+    fn hosts_of(&self, id: SocketId) -> (u32, u32) {
+        (self.connections.socket(id).host, self.connections.socket(id ^ 1).host)
+    }
+
     fn assign_conn(&mut self, node: u32, id: SocketId) -> Conn {
         let conns = &mut self.conns[node as usize];
         conns.push(id);
@@ -603,114 +606,6 @@ impl Tcp {
     }
 }
 
-/// Connecting.
-impl Tcp {
-    fn send_syn(&mut self, id: SocketId, generation: u32, queue: &mut Queue) {
-        let (from, to) = self.hosts_of(id);
-        let connect = self.connections.connect(id);
-        let retry_at = connect.started_at + ((2 << connect.retries) - 1) * 1_000_000;
-        let link = self.network.link(from, to);
-        if !link.loses_packet() {
-            let at = link.arrival_time(0, queue.now());
-            queue.push(at, QueuedEvent::Syn { socket: id, generation });
-        }
-        queue.push(retry_at, QueuedEvent::SynRetry { socket: id, generation });
-    }
-
-    fn note_failed_attempt(&mut self, id: SocketId, reason: CloseReason, now: u64) {
-        let node = self.connections.socket(id).node;
-        let PendingConnect { address, started_at, .. } = self.connections.connect(id);
-        self.connect_failures.failed(node, address.clone(), reason, *started_at, now);
-    }
-
-    fn hosts_of(&self, id: SocketId) -> (u32, u32) {
-        (self.connections.socket(id).host, self.connections.socket(id ^ 1).host)
-    }
-
-    fn is_connecting(&self, id: SocketId, generation: u32) -> bool {
-        let socket = self.connections.socket(id);
-        socket.generation == generation && socket.state == TcpState::SynSent
-    }
-
-    /// Handles a SYN reaching the remote host, which responds if it is powered on.
-    pub(crate) fn syn_arrived(&mut self, id: SocketId, generation: u32, queue: &mut Queue) {
-        let (from, to) = self.hosts_of(id);
-        let begun_at = self.connections.connect(id).started_at;
-        if self.is_connecting(id, generation)
-            && self.can_deliver(id)
-            && !self.network.leads_to_old_address(from, to, begun_at)
-        {
-            let at = self.network.link(to, from).arrival_time(0, queue.now());
-            queue.push(at, QueuedEvent::SynAck { socket: id, generation });
-        }
-    }
-
-    /// Handles the response to a SYN. If the port has a listener, both machines are notified of the
-    /// connection, the accepting side first, and the caller must then call [`Self::transmit_all`].
-    /// Otherwise the connection is refused.
-    pub(crate) fn syn_ack_arrived(
-        &mut self,
-        id: SocketId,
-        generation: u32,
-        now: u64,
-    ) -> Result<[NodeInput; 2], Option<NodeInput>> {
-        let (from, to) = self.hosts_of(id);
-        if !self.is_connecting(id, generation) || !self.can_deliver(id ^ 1) {
-            return Err(None);
-        }
-        let PendingConnect { interface, port, cause, .. } = *self.connections.connect(id);
-        let Some((node, listener)) = self.network.listener(to, interface, port) else {
-            self.note_failed_attempt(id, CloseReason::Refused, now);
-            self.connections.socket_mut(id).discard();
-            return Err(self.closed(id, CloseReason::Refused, cause));
-        };
-        let address = self.connections.connect(id).address.clone();
-        self.connect_failures.succeeded(self.connections.socket(id).node, address);
-        let peer = Peer::Accepted { listener, from: self.network.source_address(from, interface) };
-        let conn = self.assign_conn(node, id ^ 1);
-        let accepted = NodeInput { node, input: Input::Opened { conn, peer }, cause };
-        let (socket, acceptor) = self.connections.ends(id);
-        socket.state = TcpState::Established;
-        acceptor.state = TcpState::Established;
-        let input = Input::Opened { conn: Conn(socket.conn), peer: Peer::Connected };
-        Ok([accepted, NodeInput { node: socket.node, input, cause }])
-    }
-
-    /// Retransmits a SYN, or times out.
-    pub(crate) fn retry_syn(
-        &mut self,
-        id: SocketId,
-        generation: u32,
-        queue: &mut Queue,
-    ) -> Option<NodeInput> {
-        if !self.is_connecting(id, generation) {
-            return None;
-        }
-        self.note_failed_attempt(id, CloseReason::TimedOut, queue.now());
-        let connect = self.connections.connect(id);
-        connect.retries += 1;
-        if connect.retries > SYN_RETRIES {
-            return self.connect_failed(id, generation, CloseReason::TimedOut);
-        }
-        self.send_syn(id, generation, queue);
-        None
-    }
-
-    pub(crate) fn connect_failed(
-        &mut self,
-        id: SocketId,
-        generation: u32,
-        reason: CloseReason,
-    ) -> Option<NodeInput> {
-        if !self.is_connecting(id, generation) {
-            return None;
-        }
-        self.connections.socket_mut(id).discard();
-        let cause = self.connections.connect(id).cause;
-        self.closed(id, reason, cause)
-    }
-}
-
 /// Receiving.
 impl Tcp {
     /// The fast path for segment arrival, when the connection is healthy and the peer's machine can
@@ -953,108 +848,5 @@ impl Tcp {
         let event = QueuedEvent::RetransmissionTimeout { socket: id, token };
         queue.push(queue.now() + wait, event);
         None
-    }
-}
-
-/// Backpressure and delivery of inputs to machines.
-impl Tcp {
-    /// Records that the machine is handling `len` bytes, so they no longer count as queued at the
-    /// peer. Returns `None` if the machine has closed the connection.
-    #[inline]
-    pub(crate) fn bytes_consumed(
-        &mut self,
-        node: u32,
-        conn: Conn,
-        len: usize,
-        cause: Cause,
-        queue: &mut Queue,
-    ) -> Option<()> {
-        let id = self.socket_of(node, conn)?;
-        let socket = self.connections.socket_mut(id);
-        socket.unread_bytes = socket.unread_bytes.saturating_sub(len);
-        self.open_window(id, len, cause, queue);
-        Some(())
-    }
-
-    /// See [`Context::set_unread_bytes`].
-    pub(crate) fn set_buffered_bytes(
-        &mut self,
-        node: u32,
-        conn: Conn,
-        count: usize,
-        queue: &mut Queue,
-    ) {
-        let Some(id) = self.socket_of(node, conn) else { return };
-        let (socket, peer) = self.connections.ends(id);
-        let before = std::mem::replace(&mut socket.buffered_bytes, count);
-        peer.queued_bytes += count;
-        if count > 0 && !std::mem::replace(&mut peer.is_probing, true) {
-            let probe = QueuedEvent::WindowProbe { socket: id ^ 1, generation: peer.generation };
-            queue.push(queue.now() + WINDOW_PROBE_MICROS, probe);
-        }
-        self.open_window(id, before, queue.step, queue);
-    }
-
-    /// A writer whose data has all arrived has nothing to retransmit, so only its zero-window probe
-    /// provokes the RST of a peer that has lost the connection.
-    pub(crate) fn probe_window(&mut self, id: SocketId, generation: u32, queue: &mut Queue) {
-        if self.connections.socket(id).generation != generation {
-            return;
-        }
-        let is_delivered = self.can_deliver(id);
-        let (socket, peer) = self.connections.ends(id);
-        socket.is_probing = socket.is_connected() && peer.buffered_bytes > 0;
-        if !socket.is_probing {
-            return;
-        }
-        if is_delivered && peer.state == TcpState::Closed {
-            self.send_reset(id ^ 1, 0, queue);
-        }
-        let probe = QueuedEvent::WindowProbe { socket: id, generation };
-        queue.push(queue.now() + WINDOW_PROBE_MICROS, probe);
-    }
-
-    /// Lets the peer of a socket send `len` more bytes.
-    #[inline]
-    fn open_window(&mut self, id: SocketId, len: usize, cause: Cause, queue: &mut Queue) {
-        let (socket, peer) = self.connections.ends(id);
-        peer.queued_bytes = peer.queued_bytes.saturating_sub(len);
-        if peer.was_full && peer.queued_bytes <= SEND_BUFFER_LIMIT / 2 {
-            peer.was_full = false;
-            let at = self.network.link(socket.host, peer.host).arrival_time(0, queue.now());
-            let generation = peer.generation;
-            queue.push(at, QueuedEvent::Drained { socket: id ^ 1, generation, cause });
-        }
-    }
-
-    /// Records that the machine was notified of the connection closing. Returns `None` if the
-    /// machine had already closed it.
-    pub(crate) fn close_delivered(&mut self, node: u32, conn: Conn) -> Option<()> {
-        let id = self.take_socket(node, conn)?;
-        self.connections.socket_mut(id).is_owned = false;
-        self.connections.release(id);
-        Some(())
-    }
-
-    /// Handles a window update, which either reaches the socket or is lost and triggers a probe.
-    pub(crate) fn window_opened(
-        &mut self,
-        id: SocketId,
-        generation: u32,
-        cause: Cause,
-        queue: &mut Queue,
-    ) -> Option<NodeInput> {
-        let socket = self.connections.socket(id);
-        let is_open = socket.state == TcpState::Established && socket.is_owned;
-        if socket.generation != generation || !is_open {
-            return None;
-        }
-        let (node, conn) = (socket.node, Conn(socket.conn));
-        if !self.can_deliver(id ^ 1) {
-            let event = QueuedEvent::Drained { socket: id, generation, cause };
-            queue.push(queue.now() + WINDOW_PROBE_MICROS, event);
-            return None;
-        }
-        Some(NodeInput { node, input: Input::Drained { conn }, cause })
     }
 }
