@@ -80,6 +80,8 @@ macro_rules! guard {
     };
 }
 
+const CHANGING_FLAGS: c_int = libc::O_WRONLY | libc::O_RDWR | libc::O_CREAT | libc::O_TRUNC;
+
 /// Like `guard!`, for the variadic functions that open a file. These only let a guest read.
 macro_rules! guard_open {
     ($(#[$cfg:meta])* $name:ident($($directory:ident: $type:ty)?)) => {
@@ -88,7 +90,7 @@ macro_rules! guard_open {
         unsafe extern "C" fn $name(
             $($directory: $type,)? path: Text, flags: c_int, mut rest: ...
         ) -> c_int {
-            let writes = flags & libc::O_ACCMODE != libc::O_RDONLY;
+            let writes = flags & CHANGING_FLAGS != 0;
             if writes && is_refused(stringify!($name), || changes_file(path)) {
                 return -1;
             }
@@ -202,10 +204,30 @@ guard!(pwrite(file: c_int, data: Opaque, len: usize, offset: libc::off_t): isize
 guard!(#[cfg(all(target_os = "linux", target_env = "gnu"))]
     pwrite64(file: c_int, data: Opaque, len: usize, offset: i64): isize = -1,
     changes_open_file(file));
+guard!(pwritev(file: c_int, parts: Opaque, count: c_int, offset: libc::off_t): isize = -1,
+    changes_open_file(file));
 guard!(ftruncate(file: c_int, len: libc::off_t) -> -1, changes_open_file(file));
 guard!(#[cfg(all(target_os = "linux", target_env = "gnu"))]
     ftruncate64(file: c_int, len: i64) -> -1, changes_open_file(file));
 
+// `io::copy` lets the kernel copy between files.
+guard!(#[cfg(target_os = "linux")]
+    copy_file_range(from: c_int, at: Opaque, file: c_int, to: Opaque, len: usize, flags: c_uint):
+        isize = -1,
+    changes_open_file(file));
+guard!(#[cfg(target_os = "linux")]
+    splice(from: c_int, at: Opaque, file: c_int, to: Opaque, len: usize, flags: c_uint): isize = -1,
+    changes_open_file(file));
+guard!(#[cfg(all(target_os = "linux", target_env = "gnu"))]
+    sendfile64(file: c_int, from: c_int, at: Opaque, len: usize): isize = -1,
+    changes_open_file(file));
+guard!(#[cfg(target_os = "macos")]
+    fclonefileat(from: c_int, directory: c_int, path: Text, flags: u32) -> -1, changes_file(path));
+
+guard!(truncate(path: Text, len: libc::off_t) -> -1, changes_file(path));
+guard!(linkat(base: c_int, target: Text, directory: c_int, path: Text, flags: c_int) -> -1,
+    changes_file(path));
+guard!(renameat(base: c_int, from: Text, directory: c_int, to: Text) -> -1, changes_file(from));
 guard!(mkdir(path: Text, mode: libc::mode_t) -> -1, changes_file(path));
 guard!(rename(from: Text, to: Text) -> -1, changes_file(from));
 guard!(unlink(path: Text) -> -1, changes_file(path));

@@ -22,7 +22,8 @@ const REAL_FILE: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/written-by-a-gues
 
 #[test]
 fn the_real_machine_is_refused_with_a_remedy() {
-    let calls: [(fn(), &str); 9] = [
+    let calls: [(fn(), &str); 10] = [
+        (|| drop(std::fs::hard_link("Cargo.toml", REAL_FILE)), "`rehearsal::guest::fs`"),
         (|| drop(std::fs::write(REAL_FILE, "1")), "`rehearsal::guest::fs`"),
         (|| drop(std::fs::create_dir(REAL_FILE)), "`rehearsal::guest::fs`"),
         (|| drop(std::fs::remove_file(REAL_FILE)), "`rehearsal::guest::fs`"),
@@ -56,7 +57,8 @@ fn a_real_file_that_was_open_before_the_run_is_refused() -> io::Result<()> {
     use std::{fs::File, sync::Arc};
 
     let file = Arc::new(tempfile::tempfile()?);
-    let calls: [fn(&File) -> io::Result<()>; 4] = [
+    let calls: [fn(&File) -> io::Result<()>; 5] = [
+        |mut file| io::copy(&mut File::open("Cargo.toml")?, &mut file).map(drop),
         |mut file| file.write_all(b"1"),
         |mut file| file.write_vectored(&[IoSlice::new(b"1")]).map(drop),
         |file| file.write_all_at(b"1", 0),
