@@ -108,5 +108,5 @@ fn page_messages_are_translated_and_typed() {
         let names = Vec::from_iter(variables.iter().map(|name| format!("{name:?}"))).join(" | ");
         text += &format!("  {id:?}: {};\n", if names.is_empty() { "never" } else { &names });
     }
-    assert_generated("reports/page/src/message-ids.ts", &(text + "}\n"));
+    assert_generated("reports/page/src/generated/message-ids.ts", &(text + "}\n"));
 }

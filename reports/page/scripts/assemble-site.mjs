@@ -8,7 +8,7 @@ import { join, resolve } from "node:path";
 import { constants, gzipSync, zstdCompressSync } from "node:zlib";
 import binaryen from "binaryen";
 
-import { simulate } from "../src/simulator.js";
+import { simulate } from "../src/shared/simulator.js";
 import { headOf } from "./previews.mjs";
 import { root } from "./programs.mjs";
 
@@ -74,7 +74,7 @@ function hashedName(stem, content) {
 
 /** The fault-free run that the first screen plays while the simulator loads. */
 async function firstRun() {
-  const scenario = readFileSync(join(root, "reports/page/src/first-screen.toml"), "utf8");
+  const scenario = readFileSync(join(root, "reports/page/src/course/first-screen.toml"), "utf8");
   const fork = { extra_minutes: 0, actions: [] };
   const run = await ask({ run: { subject: { scenario }, fork, traffic_from: 0 } });
   return { ...run, report: { ...run.report, metrics: null, requests: null } };
@@ -90,7 +90,7 @@ const { page } = await ask({
   },
 });
 
-// The page keeps only what the first screen needs. `src/static-site.ts` loads the rest.
+// The page keeps only what the first screen needs. `src/site/static-site.ts` loads the rest.
 const contents = JSON.parse(DATA.exec(page)[0]).site;
 const sources = JSON.stringify(contents);
 const withoutSource = (entry) => ({ ...entry, source: undefined });

@@ -11,7 +11,7 @@ import { root, startBrowser } from "./programs.mjs";
 const SIZE = { width: 1200, height: 630 };
 /** Previews are displayed small, so their text is enlarged. */
 const SCALE = 1.25;
-/** The directories must match `addressOf` in `src/share.tsx`. */
+/** The directories must match `addressOf` in `src/playground/share.tsx`. */
 const LANGUAGES = {
   en: { directory: "", locale: "en_GB" },
   ko: { directory: "ko/", locale: "ko_KR" },

@@ -1,7 +1,7 @@
 import { expect } from "@playwright/test";
 
 import { rehearsal } from "../scripts/programs.mjs";
-import { encodeLink, linkTo } from "../src/link";
+import { encodeLink, linkTo } from "../src/shared/link";
 import { button, downloaded, testOf } from "./served";
 
 const test = testOf("ui");

@@ -9,7 +9,7 @@ use std::fs;
 use render::html::PageData;
 use ts_rs::{Config, TS, TypeVisitor};
 
-const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../page/src/report-types.ts");
+const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../page/src/generated/report-types.ts");
 const HEADER: &str = "// Generated from the Rust types by `reports/render/tests/typescript.rs`.\n";
 const LOCALIZABLE: &str = "
 /** `locales::Message`: plain text, an id of `simulator.ftl` with arguments, or a sequence. */

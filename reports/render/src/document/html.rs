@@ -1,4 +1,4 @@
-//! Writes a document as a self-contained web page, styled by `reports/page/src/overview.css`.
+//! Writes a document as a self-contained web page, styled by the page's `report/overview.css`.
 
 use report::style::Paint;
 

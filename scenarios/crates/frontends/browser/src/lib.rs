@@ -1,4 +1,4 @@
-//! Exposes `web::Backend` as a WebAssembly module; `reports/page/src/simulator.js` is the
+//! Exposes `web::Backend` as a WebAssembly module; `reports/page/src/shared/simulator.js` is the
 //! JavaScript side. Each request and response is a single string, so no binding generator is
 //! needed.
 //!

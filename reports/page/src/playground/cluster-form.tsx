@@ -1,0 +1,100 @@
+// The playground's controls for the size and the settings of its cluster.
+
+import type { Subject } from "../shared/backend";
+import { t } from "../shared/language";
+import { encodeLink, linkTo } from "../shared/link";
+
+/** The first line of a scenario that these controls wrote. The settings follow as a URL query. */
+const HEADER = "# Playground settings: ";
+
+const DEFAULTS = {
+  version: "4.4-kraft",
+  voters: "3",
+  brokers: "3",
+  replicas: "3",
+  minimum: "2",
+  acks: "all",
+};
+type Settings = typeof DEFAULTS;
+
+const upTo = (count: string) => Array.from({ length: Number(count) }, (_, index) => `${index + 1}`);
+
+/** The values that each setting can have, given the settings before it. */
+const CHOICES: Record<keyof Settings, (settings: Settings) => string[]> = {
+  version: () => [DEFAULTS.version, "3.9-kraft", "3.9-zookeeper"],
+  voters: () => upTo("7"),
+  brokers: () => upTo("7"),
+  replicas: ({ brokers }) => upTo(brokers),
+  minimum: ({ replicas }) => upTo(replicas),
+  acks: () => ["0", "1", "all"],
+};
+const NAMES = Object.keys(CHOICES) as (keyof Settings)[];
+
+/** Replaces each impossible value with the highest possible one. */
+function limited(wanted: Partial<Settings>): Settings {
+  const settings = { ...DEFAULTS };
+  for (const name of NAMES) {
+    const choices = CHOICES[name](settings);
+    const value = wanted[name] ?? DEFAULTS[name];
+    settings[name] = choices.includes(value) ? value : choices.at(-1)!;
+  }
+  return settings;
+}
+
+export function subjectWith(wanted: Partial<Settings> = {}): Subject {
+  const settings = limited(wanted);
+  const { version, voters, brokers, replicas, minimum, acks } = settings;
+  const [number, mode] = version.split("-");
+  const scenario = `${HEADER}${new URLSearchParams(settings)}
+name = "playground"
+duration = "2m"
+clients = [
+  { id = "p1", produce = { topic = "orders", rate = "5/s", acks = "${acks}" } },
+  { id = "c1", consume = { topic = "orders" } },
+]
+
+[cluster]
+kafka-version = "${number}"
+${mode === "kraft" ? "controllers" : "zookeeper"} = ${voters}
+brokers = ${brokers}
+topics = [{ name = "orders", replication-factor = ${replicas}, min-insync-replicas = ${minimum} }]
+`;
+  return { scenario };
+}
+
+/** Shows nothing if the run has its own scenario or cluster files. */
+export function ClusterForm({ subject }: { subject: Subject }) {
+  const line =
+    typeof subject === "object" && "scenario" in subject && subject.scenario.split("\n")[0];
+  if (!line || !line.startsWith(HEADER)) return null;
+  const settings = limited(Object.fromEntries(new URLSearchParams(line.slice(HEADER.length))));
+  const change = async (name: keyof Settings, value: string) => {
+    location.hash = await encodeLink(linkTo(subjectWith({ ...settings, [name]: value })));
+  };
+  const mode = settings.version.split("-")[1]!;
+  const labels = {
+    version: "Kafka",
+    voters: t("form-voters", { mode }),
+    brokers: t("form-brokers"),
+    replicas: t("form-replicas"),
+    minimum: "min.insync.replicas",
+    acks: "acks",
+  };
+  return (
+    <div class="row cluster-form" role="group" aria-label={t("form-title")}>
+      {NAMES.map((name) => (
+        <label>
+          {labels[name]}{" "}
+          <select
+            value={settings[name]}
+            onChange={(event) => change(name, event.currentTarget.value)}
+          >
+            {CHOICES[name](settings).map((choice) => (
+              <option>{choice}</option>
+            ))}
+          </select>
+        </label>
+      ))}
+    </div>
+  );
+}
