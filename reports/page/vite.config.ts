@@ -1,13 +1,13 @@
 // Builds the UI into a single HTML file with inline scripts and styles, which the Rust code embeds.
 
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { FluentResource } from "@fluent/bundle";
 import { defineConfig, type Plugin } from "vite";
 
 /** Reads and validates a language's catalogues. Fluent would silently skip a malformed message. */
 function checkedCatalogue(language: string): string {
-  const read = (name: string) => readFileSync(`../locales/${language}/${name}.ftl`, "utf8");
-  const text = read("page") + read("simulator");
+  const files = globSync(`../locales/${language}/*.ftl`).sort();
+  const text = files.map((file) => readFileSync(file, "utf8")).join("");
   const parsed = new Set(new FluentResource(text).body.map(({ id }) => id));
   const malformed = text.match(/^[\w-]+(?= =)/gm)!.filter((id) => !parsed.has(id));
   if (malformed.length > 0) throw new Error(`malformed in locales/${language}: ${malformed}`);

@@ -12,9 +12,14 @@ use crate::tidy::{files, read};
 /// Variable names, keyed by message id.
 type Catalogue = BTreeMap<String, BTreeSet<String>>;
 
+/// The files with the page's own messages, one for each directory of its sources.
+const PAGE: &[&str] = &["shared", "report", "playground", "course"];
+const SIMULATOR: &[&str] = &["simulator"];
+
 /// Extracts only ids and variables. The web UI build checks the syntax with Fluent's parser.
-fn catalogue(language: &str, name: &str) -> Catalogue {
-    let text = read(&root().join(format!("reports/locales/{language}/{name}.ftl")));
+fn catalogue(language: &str, names: &[&str]) -> Catalogue {
+    let directory = root().join("reports/locales").join(language);
+    let text = String::from_iter(names.iter().map(|it| read(&directory.join(format!("{it}.ftl")))));
     let mut catalogue = Catalogue::new();
     // An indented line continues a message.
     for line in text.replace("\n ", " ").lines().filter(|line| !line.starts_with('#')) {
@@ -60,24 +65,24 @@ fn extract_english() -> String {
         + &lines.collect::<String>()
 }
 
-fn assert_translated(name: &str) {
-    let (english, korean) = (catalogue("en", name), catalogue("ko", name));
+fn assert_translated(names: &[&str]) {
+    let (english, korean) = (catalogue("en", names), catalogue("ko", names));
     let ids: BTreeSet<_> = english.keys().chain(korean.keys()).collect();
     let mismatched =
         Vec::from_iter(ids.into_iter().filter(|id| english.get(*id) != korean.get(*id)));
     assert!(
         mismatched.is_empty(),
-        "missing, unused or mismatched messages in ko/{name}.ftl: {mismatched:?}"
+        "missing, unused or mismatched Korean messages in {names:?}: {mismatched:?}"
     );
 }
 
 #[test]
 fn simulator_messages_are_translated() {
     assert_generated("reports/locales/en/simulator.ftl", &extract_english());
-    assert_translated("simulator");
+    assert_translated(SIMULATOR);
     // The web UI loads both catalogues into one bundle, so their ids must not overlap.
-    let page = catalogue("en", "page");
-    let mut shared = catalogue("en", "simulator");
+    let page = catalogue("en", PAGE);
+    let mut shared = catalogue("en", SIMULATOR);
     shared.retain(|id, _| page.contains_key(id));
     assert_eq!(shared, Catalogue::new());
 }
@@ -99,12 +104,12 @@ fn every_timeline_entry_in_the_library_has_a_message_id() {
 
 #[test]
 fn page_messages_are_translated_and_typed() {
-    assert_translated("page");
-    let mut text = "// Generated from `en/page.ftl` by `tests/tests/locales.rs`.\n\n\
+    assert_translated(PAGE);
+    let mut text = "// Generated from `reports/locales/en` by `tests/tests/locales.rs`.\n\n\
                     /** The names of the variables of each message. */\n\
                     export interface Variables {\n"
         .to_owned();
-    for (id, variables) in catalogue("en", "page") {
+    for (id, variables) in catalogue("en", PAGE) {
         let names = Vec::from_iter(variables.iter().map(|name| format!("{name:?}"))).join(" | ");
         text += &format!("  {id:?}: {};\n", if names.is_empty() { "never" } else { &names });
     }

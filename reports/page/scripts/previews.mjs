@@ -2,7 +2,7 @@
 // small page with Open Graph tags, which forwards a browser to the site. To look at the previews of
 // any running server: `node scripts/previews.mjs URL DIRECTORY [NAME...]`.
 
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { FluentBundle, FluentResource } from "@fluent/bundle";
 
@@ -24,9 +24,10 @@ function escape(text) {
 }
 
 function message(language, id) {
-  const catalogue = readFileSync(join(root, `reports/locales/${language}/page.ftl`), "utf8");
   const bundle = new FluentBundle(language);
-  bundle.addResource(new FluentResource(catalogue));
+  for (const file of globSync(join(root, `reports/locales/${language}/*.ftl`))) {
+    bundle.addResource(new FluentResource(readFileSync(file, "utf8")));
+  }
   return bundle.formatPattern(bundle.getMessage(id).value);
 }
 

@@ -1,4 +1,4 @@
-// Generated from `en/page.ftl` by `tests/tests/locales.rs`.
+// Generated from `reports/locales/en` by `tests/tests/locales.rs`.
 
 /** The names of the variables of each message. */
 export interface Variables {

@@ -3,15 +3,18 @@
 import { FluentBundle, FluentResource } from "@fluent/bundle";
 import { signal } from "@preact/signals";
 
-import ENGLISH_PAGE from "../../../locales/en/page.ftl?raw";
-import ENGLISH_SIMULATOR from "../../../locales/en/simulator.ftl?raw";
 import type { Variables } from "../generated/message-ids";
 import type { Localizable } from "./report";
 import { stored } from "./stored";
 
+const ENGLISH = import.meta.glob<string>("../../../locales/en/*.ftl", {
+  query: "?raw",
+  import: "default",
+  eager: true,
+});
 const NAMES = { en: "English", ko: "한국어" };
 export type Language = keyof typeof NAMES;
-/** The id of a message in `page.ftl`. */
+/** The id of one of the page's own messages. */
 export type Id = keyof Variables;
 /** The id of a message without variables. */
 export type Phrase = { [Key in Id]: [Variables[Key]] extends [never] ? Key : never }[Id];
@@ -50,7 +53,7 @@ function bundleOf(locale: Language, ...catalogues: string[]): FluentBundle {
 }
 
 const BUNDLES = {
-  en: bundleOf("en", ENGLISH_PAGE, ENGLISH_SIMULATOR),
+  en: bundleOf("en", ...Object.values(ENGLISH)),
   ko: bundleOf("ko", document.getElementById("korean")?.textContent ?? ""),
 };
 
