@@ -13,5 +13,6 @@ export default defineConfig({
   // Only a failing test reaches these timeouts.
   timeout: 300_000,
   expect: { timeout: 60_000 },
+  projects: [{ name: "served" }, { name: "site", grep: /@both/ }],
   use: { launchOptions, contextOptions: { reducedMotion: "reduce" } },
 });

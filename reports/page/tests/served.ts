@@ -6,19 +6,21 @@ import { serve, serveSite } from "../scripts/programs.mjs";
 
 /**
  * Starts a separate server for each test and opens its page. Without a command, it serves the
- * static site. A test fails if the page throws an error or sends a request to another host.
+ * static site. So does the project `site`, for the tests of `ui` and `learn` that are tagged
+ * `@both`. A test fails if the page throws an error or sends a request to another host.
  */
 export function testOf(...command: string[]) {
   return base.extend({
-    page: async ({ page }, use) => {
-      const { url, stop } = await (command.length > 0 ? serve(command) : serveSite());
+    page: async ({ page }, use, { project }) => {
+      const isStatic = command.length === 0 || project.name === "site";
+      const { url, stop } = await (isStatic ? serveSite() : serve(command));
       const errors: unknown[] = [];
       page.on("pageerror", (error) => errors.push(error));
       page.context().on("request", (request) => {
         const isOwn = [url, "blob:", "data:"].some((start) => request.url().startsWith(start));
         if (!isOwn) errors.push(request.url());
       });
-      await page.goto(url);
+      await page.goto(isStatic && command[0] === "ui" ? `${url}#run/` : url);
       await expect(page.getByRole("heading", { level: 1 })).toBeVisible();
       await use(page);
       stop();
