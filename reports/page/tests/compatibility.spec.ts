@@ -69,7 +69,6 @@ test("released answers and the language are kept @smoke", async ({ page }) => {
   ]);
   expect(await storedItems(page)).toEqual({
     predictions: FROZEN.storage.predictions,
-    "predictions-format": "1",
     language: '"en"',
     "language-format": "1",
   });

@@ -161,8 +161,8 @@ export function note(
   const text = (question.en ?? question.ko ?? "").trim();
   const isSame = (entry: Entry) =>
     entry.lesson === lesson.name && entry.step === step && entry.text === text;
-  if (entries.value.some(isSame)) return;
-  entries.value = [...entries.value, { lesson: lesson.name, step, text, predicted, computed }];
+  const entry = { lesson: lesson.name, step, text, predicted, computed };
+  entries.update((known) => (known.some(isSame) ? known : [...known, entry]));
 }
 
 export function score(name: string) {

@@ -42,7 +42,10 @@ export function rememberLanguage(): void {
   language.value = chosen.value;
   // If the language stayed in the address, a reload would undo a later change.
   if (setLinkedLanguage()) history.replaceState(null, "", location.pathname + location.hash);
-  language.subscribe((now) => (document.documentElement.lang = chosen.value = now));
+  language.subscribe((now) => {
+    document.documentElement.lang = now;
+    chosen.update(() => now);
+  });
 }
 
 function bundleOf(locale: Language, ...catalogues: string[]): FluentBundle {

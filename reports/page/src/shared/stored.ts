@@ -1,6 +1,6 @@
 // Browser storage and file downloads.
 
-import { signal, type Signal } from "@preact/signals";
+import { signal } from "@preact/signals";
 
 /** The format version of all items. It is stored as `KEY-format`; without that, it is 1. */
 const FORMAT = 1;
@@ -8,10 +8,24 @@ const FORMAT = 1;
 /** Whether an item has a newer format or is damaged, so that changes to it are not saved. */
 export const hasUnreadableItem = signal(false);
 
+/** Who shares an item: all tabs, or only this one, in which case it still survives a reload. */
+export type Scope = "browser" | "tab";
+
+/** A value in browser storage. Reading its properties subscribes to them, as with a signal. */
+export interface Stored<T> {
+  readonly value: T;
+  /** False while the value is only in memory, because storage is full, blocked or unreadable. */
+  readonly isSaved: boolean;
+  /** Changes the latest value, which another tab may have written, and saves it at once. */
+  update(change: (latest: T) => T): void;
+}
+
+type Validator<T> = (value: unknown) => value is T;
+
 /** Returns `undefined` if the item has a newer format or is damaged. */
-function read<T>(key: string, initial: T, isValid: (value: unknown) => value is T): T | undefined {
-  if ((localStorage.getItem(`${key}-format`) ?? "1") !== String(FORMAT)) return undefined;
-  const text = localStorage.getItem(key);
+function read<T>(storage: Storage, key: string, initial: T, isValid: Validator<T>): T | undefined {
+  if ((storage.getItem(`${key}-format`) ?? "1") !== String(FORMAT)) return undefined;
+  const text = storage.getItem(key);
   if (text === null) return initial;
   try {
     const value: unknown = JSON.parse(text);
@@ -21,29 +35,57 @@ function read<T>(key: string, initial: T, isValid: (value: unknown) => value is 
   }
 }
 
-/**
- * A signal that is persisted in browser storage, if storage is available. An item that cannot be
- * read is never overwritten.
- */
+/** Opens an item. One that cannot be read is never overwritten. */
 export function stored<T>(
   key: string,
   initial: T,
-  isValid: (value: unknown) => value is T,
-): Signal<T> {
+  isValid: Validator<T>,
+  scope: Scope = "browser",
+): Stored<T> {
   const value = signal(initial);
-  try {
-    const found = read(key, initial, isValid);
-    if (found === undefined) {
-      hasUnreadableItem.value = true;
-      return value;
+  const isSaved = signal(true);
+  // Even naming a storage throws if the browser blocks it.
+  const storage = (): Storage => (scope === "tab" ? sessionStorage : localStorage);
+
+  /** Returns whether the item may be written. */
+  const load = (): boolean => {
+    try {
+      const found = read(storage(), key, initial, isValid);
+      if (found === undefined) hasUnreadableItem.value = true;
+      // Otherwise memory has changes that storage lacks.
+      else if (isSaved.peek()) value.value = found;
+      return found !== undefined;
+    } catch {
+      return false;
     }
-    value.value = found;
-    localStorage.setItem(`${key}-format`, String(FORMAT));
-    value.subscribe((now) => localStorage.setItem(key, JSON.stringify(now)));
-  } catch {
-    // Storage is unavailable, so the value is kept only in memory.
-  }
-  return value;
+  };
+  const save = (): boolean => {
+    try {
+      storage().setItem(`${key}-format`, String(FORMAT));
+      storage().setItem(key, JSON.stringify(value.peek()));
+      return true;
+    } catch {
+      return false;
+    }
+  };
+
+  load();
+  addEventListener("storage", (event) => {
+    if (event.key === key || event.key === null) load();
+  });
+  return {
+    get value(): T {
+      return value.value;
+    },
+    get isSaved(): boolean {
+      return isSaved.value;
+    },
+    update(change: (latest: T) => T): void {
+      const isWritable = load();
+      value.value = change(value.peek());
+      isSaved.value = isWritable && save();
+    },
+  };
 }
 
 export function download(name: string, content: string | Blob): void {
