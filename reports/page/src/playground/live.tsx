@@ -1,6 +1,6 @@
 // The playground, where the user watches a cluster and injects faults.
 
-import { computed, effect, untracked, useSignal } from "@preact/signals";
+import { effect, untracked, useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 
@@ -8,48 +8,20 @@ import { problem } from "../shared/backend";
 import { ClusterForm, subjectWith } from "./cluster-form";
 import { Compare } from "./compare";
 import { contents } from "../shared/contents";
-import { Controls } from "./controls";
 import { CursorBar } from "../shared/cursor-bar";
-import { activate, activeIndex, compareOrReturn, currentLink, extend } from "./forks";
+import { activate, activeIndex, compareOrReturn, currentLink } from "./forks";
 import { hasTraffic, isComparing, loadTraffic, open, runs } from "./forks";
 import { useKeys } from "../shared/keys";
-import { modeOf, t } from "../shared/language";
+import { t } from "../shared/language";
 import { decodeLink, encodeLink, linkErrorOf, linkTo, type Link } from "../shared/link";
 import { ownFiles } from "./own-files";
 import { isPlaying } from "../shared/playback";
-import { columnAt, lastBefore, stoppedSince, valueAt } from "../shared/report";
-import { clearFilters, Filters } from "../shared/selection";
+import { clearFilters } from "../shared/selection";
 import { hasOwnFiles, Share } from "./share";
-import { cursor, horizon, report } from "../shared/state";
-import { Tabs } from "../report/tabs";
-import { Timeline } from "../report/timeline";
+import { Watch } from "./status";
 
 /** The delay before the URL or the loaded traffic is updated after the cursor moves, in ms. */
 const REST = 300;
-
-const isOver = computed(() => cursor.value === report.value.recording.end);
-
-/** The status headline: the most severe condition at the cursor. */
-const status = computed(() => {
-  const { clients, ensembles, events, partitions, samples } = report.value.recording;
-  const time = cursor.value;
-  if (partitions.some((partition) => partition.losses.some((loss) => loss.at <= time))) {
-    return t("live-acknowledged-records-were-lost");
-  }
-  const stopped = clients.filter(
-    (client) => stoppedSince(report.value, client.operation, time) !== undefined,
-  );
-  if (stopped.length > 0)
-    return t("live-outage", { clients: stopped.map((client) => client.operation).join(", ") });
-  if ((events.at[events.kinds.indexOf("x")] ?? Infinity) <= time) return t("live-violation");
-  const sample = lastBefore(samples, time);
-  if (clients.length > 0 && clients.every((client) => columnAt(client.done, sample) === 0)) {
-    return t("live-no-client-has-been");
-  }
-  return ensembles.some((ensemble) => valueAt(ensemble.state, time)?.leader == null)
-    ? t("live-no-leader-no-outage", { mode: modeOf(report.value.recording) })
-    : t("live-no-outage");
-});
 
 /**
  * Parses the text after `#run/`: a shared link, a library scenario, the dropped files, or an empty
@@ -173,29 +145,6 @@ function Runs() {
       <button class="button" aria-pressed={isComparing.value} onClick={compareOrReturn}>
         {t("live-compare")}
       </button>
-    </>
-  );
-}
-
-function Watch({ children }: { children?: ComponentChildren }) {
-  return (
-    <>
-      <div class="row status">
-        <h1 aria-live="polite" tabIndex={-1}>
-          {status}
-        </h1>
-        {isOver.value && (
-          <button class="button primary" onClick={extend}>
-            {t("live-run-for-another-minute")}
-          </button>
-        )}
-        <div class="actions">
-          <Filters recording={report.value.recording} />
-        </div>
-      </div>
-      <Controls>{children}</Controls>
-      <Timeline report={report.value} horizon={horizon} isDense />
-      <Tabs />
     </>
   );
 }
