@@ -358,6 +358,9 @@ impl<'w> Recorder<'w> {
         if let Some(recording) = &mut self.recording {
             recording.on_step(now, id, text, kind, nodes);
         }
+        if let Some(requests) = &mut self.requests {
+            requests.on_scenario_step();
+        }
     }
 
     pub fn before_fault(&mut self, now: Instant, fault: &Fault) {

@@ -126,6 +126,12 @@ impl RequestRecorder {
             Input::Opened { conn, peer } if !matches!(peer, Peer::Accepted { .. }) => {
                 if let Some(connection) = self.connections.get_mut(&key(conn)) {
                     connection.is_open = true;
+                    // A successful attempt has no exchange, but ends the series of failed ones.
+                    self.last_exchanges.remove(&ExchangeKey {
+                        sender: step.node,
+                        server: connection.server.clone(),
+                        api: Body::CONNECT.api,
+                    });
                 }
             }
             Input::Received { conn, bytes } => self.received(key(conn), bytes, step.at, deployment),
@@ -148,6 +154,12 @@ impl RequestRecorder {
                 _ => {}
             }
         }
+    }
+
+    /// Starts new exchanges for the errors after a scenario step, which may be their cause.
+    pub fn on_scenario_step(&mut self) {
+        let exchanges = &self.log.exchanges;
+        self.last_exchanges.retain(|_, last| exchanges[last.index].errors.is_empty());
     }
 
     fn connecting(
