@@ -154,6 +154,11 @@ impl<'c> Case<'c> {
             .map(|outage| outage.from)
             .chain(run.violations.iter().map(|violation| violation.at));
         let Some(first) = failure_times.min() else { return };
+        // Clients may notice a lost quorum long after the election that it starts with.
+        let mut leaderless = run.impact.quorum_outages.iter().map(|outage| outage.period);
+        let first = leaderless
+            .find(|period| period.from <= first && period.to.is_none_or(|to| first < to))
+            .map_or(first, |period| period.from);
 
         let node_count =
             recording.servers.len() + recording.brokers.len() + recording.clients.len();
