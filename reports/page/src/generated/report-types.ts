@@ -24,7 +24,7 @@ text: Localizable,
 /**
  * The index of the broker that determines the bar's colour.
  */
-broker?: number, height?: number, };
+gist?: string, broker?: number, height?: number, };
 
 export type Broker = { name: string, 
 /**
@@ -349,6 +349,10 @@ export type MessageType = { kind: MessageKind, purpose: Purpose,
  */
 name: string, is_answer: boolean, 
 /**
+ * Whether the message is the response to a [`MessageKind::AskPreVote`].
+ */
+answers_pre_vote: boolean, 
+/**
  * The error name, if the message is an error response.
  */
 error: string | null, 
@@ -414,7 +418,7 @@ state: Track<PartitionState | null>,
 /**
  * The running broker that is the leader according to both ZooKeeper and its own state.
  */
-served_by: Track<number | null>, replicas: Array<Replica>, losses: Array<Loss>, 
+served_by: Track<number | null>, replicas: Array<Replica>, lost: Column, came_back: Column, missing: Track<Array<LogSpan>>, 
 /**
  * The values of a limited number of log entries, if traffic was recorded.
  */
@@ -435,7 +439,7 @@ elr?: Array<number>, };
  */
 export type Purpose = "votes" | "quorum" | "heartbeats" | "idle" | "control" | "writes" | "replication" | "reads" | "groups" | "transactions" | "other";
 
-export type Recording = { version: number, 
+export type Recording = { lost: Column, version: number, 
 /**
  * The scenario's description.
  */
@@ -520,7 +524,10 @@ acknowledged: Column, };
 /**
  * The run data that the interactive report uses.
  */
-export type Report = { recording: Recording, lanes: Array<Lane>, headline: string, 
+export type Incident = { kind: string, label: Localizable, waiter: [Waiter, string] | null, from: number, to: number | null, causes: Array<Cause> };
+export type Waiter = "node" | "group" | "partition" | "quorum";
+export type Cause = { from: number, last_seen: number, until: number, chain: Array<Localizable> };
+export type Report = { opens_at: number, verdict: "pass" | "inconclusive" | "fail", reasons: Array<string>, incidents: Array<Incident>, statuses: Array<[number, Localizable]>, recording: Recording, lanes: Array<Lane>, headline: string, 
 /**
  * The event chain of each diagnosis, as event indices.
  */

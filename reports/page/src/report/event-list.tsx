@@ -1,6 +1,6 @@
 // Lists the events around the cursor, each with its causal chain.
 
-import { computed, signal } from "@preact/signals";
+import { computed } from "@preact/signals";
 
 import { Checkbox, CursorList, Search } from "../shared/cursor-list";
 import { render, t } from "../shared/language";
@@ -8,9 +8,10 @@ import { causesOf, grouped, lastBefore, name, seconds } from "../shared/report";
 import { selectedNode, selectedPartition } from "../shared/selection";
 import { choose, current, explained, horizon, isDecisive, report } from "../shared/state";
 import { Sentence } from "../shared/sentence";
+import { keptOnReload } from "../shared/view-state";
 
-const search = signal("");
-const showsAll = signal(false);
+const search = keptOnReload("event-search", "");
+const showsAll = keptOnReload("all-events", false);
 
 /** The number of events up to the horizon. */
 const known = computed(() => lastBefore(report.value.recording.events.at, horizon.value) + 1);
@@ -29,6 +30,7 @@ const matching = computed(() => {
     node || partition
       ? isSelected(event) || "!~x".includes(events.kinds[event]!)
       : showsAll.value ||
+        text !== "" ||
         isDecisive(events, event) ||
         isOfGuest(event) ||
         event === explained.value;
@@ -53,7 +55,7 @@ export function EventList() {
       <div class="tools">
         <h3 id="events-title">{t("events-title")}</h3>
         <Search text={search} label={t("events-search-events")} />
-        {!selectedNode.value && !selectedPartition.value && (
+        {!selectedNode.value && !selectedPartition.value && !search.value && (
           <Checkbox isOn={showsAll} label={t("events-all", { count: grouped(known.value) })} />
         )}
       </div>

@@ -10,8 +10,11 @@ import { isPlaying } from "../shared/playback";
 import { seconds, type Report } from "../shared/report";
 import { clearFilters, Filters, selectedNode, toggle } from "../shared/selection";
 import { choose, cursor, explained, moveTo, report } from "../shared/state";
-import { tab, Tabs } from "./tabs";
+import { tab, Tabs, type Tab } from "./tabs";
 import { Timeline } from "./timeline";
+
+/** One second, in µs. */
+const LEAD_IN = 1e6;
 
 /** The static text of the report, without its verdict and headline. */
 const summary = document.createElement("div");
@@ -19,12 +22,17 @@ const summary = document.createElement("div");
 /** Replaces the static report with the interactive one. */
 export function explore(run: Report): void {
   report.value = run;
-  moveTo(mostInteresting());
-  if (run.recording.instances.length > 0) tab.value = "metrics";
-  // Without a cluster, there are only guests, and their messages explain the run.
-  if (run.recording.servers.length === 0 && run.recording.traffic) tab.value = "sequence";
-  followLink(location.href);
-  addEventListener("hashchange", (event) => followLink(event.newURL));
+  moveTo(run.opens_at);
+  tab.value ||= firstTab(run);
+  followLink(location.hash);
+  addEventListener("hashchange", (event) => followLink(new URL(event.newURL).hash));
+  // In an embedded report, the browser would resolve such a link against the embedding page.
+  addEventListener("click", (event) => {
+    const link = (event.target as Element).closest('a[href^="#t="]');
+    if (!link) return;
+    event.preventDefault();
+    followLink(link.getAttribute("href")!);
+  });
 
   const main = document.querySelector("main")!;
   document.getElementById("explore")!.remove();
@@ -45,26 +53,24 @@ export function explore(run: Report): void {
   });
 }
 
-/** Links in the text point to a time: `#t=25.5`. */
-function followLink(address: string): void {
-  const time = /#t=([\d.]+)$/.exec(address)?.[1];
+function firstTab({ recording }: Report): Tab {
+  // Without a cluster, there are only guests, and their messages explain the run.
+  if (recording.servers.length === 0 && recording.traffic) return "sequence";
+  return recording.instances.length > 0 ? "metrics" : "summary";
+}
+
+/** Links in the text point to a time: `#t=25.5`. A copied link may end with punctuation. */
+function followLink(fragment: string): void {
+  const time = /^#t=(\d*\.?\d+)/.exec(fragment)?.[1];
   if (!time) return;
-  moveTo(Number(time) * 1e6);
+  moveTo(Math.round(Number(time) * 1e6));
   document.querySelector(".timeline")?.scrollIntoView({ block: "nearest" });
 }
 
-/** The time of the first violation or, if there is none, the middle of the longest outage. */
-function mostInteresting(): number {
-  const { lanes, recording } = report.value;
-  const failure = recording.events.at[recording.events.kinds.indexOf("x")];
-  const stopped = lanes.flatMap((lane) => lane.bars.filter((bar) => bar.look === "stopped"));
-  const [longest] = stopped.sort((a, b) => b.to - b.from - (a.to - a.from));
-  return failure ?? (longest ? (longest.from + longest.to) / 2 : recording.end);
-}
-
-/** Plays back the part of the run for which messages were captured. */
+/** Plays back the run from its first captured message, or from before what the report opens at. */
 function watch(): void {
-  moveTo(report.value.recording.traffic!.from);
+  const { opens_at, recording } = report.value;
+  moveTo(Math.min(recording.traffic!.from, opens_at - LEAD_IN));
   isPlaying.value = true;
   document.querySelector(".picture")?.scrollIntoView({ block: "nearest" });
 }

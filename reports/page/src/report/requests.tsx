@@ -7,9 +7,10 @@ import { t } from "../shared/language";
 import { grouped, lastBefore, seconds, type Exchange } from "../shared/report";
 import { selectedNode, selectedPartition } from "../shared/selection";
 import { cursor, horizon, moveTo, report } from "../shared/state";
+import { keptOnReload } from "../shared/view-state";
 
-const search = signal("");
-const showsOnlyErrors = signal(false);
+const search = keptOnReload("request-search", "");
+const showsOnlyErrors = keptOnReload("only-errors", false);
 /** The exchange whose fields are shown. */
 const opened = signal(-1);
 

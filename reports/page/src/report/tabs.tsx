@@ -1,6 +1,6 @@
 // The tabs below the timeline: summary, metrics, logs, requests, replica logs and messages.
 
-import { signal, useSignalEffect } from "@preact/signals";
+import { useSignalEffect } from "@preact/signals";
 
 import { EventList } from "./event-list";
 import { useKeys } from "../shared/keys";
@@ -12,11 +12,12 @@ import { Requests } from "./requests";
 import { clearFilters } from "../shared/selection";
 import { SequencePanel } from "./sequence";
 import { explained, report } from "../shared/state";
+import { keptOnReload } from "../shared/view-state";
 
-type Tab = "summary" | "metrics" | "logs" | "requests" | "replicas" | "sequence";
+export type Tab = "summary" | "metrics" | "logs" | "requests" | "replicas" | "sequence";
 
-/** The chosen tab. If a run lacks it, the logs are shown. */
-export const tab = signal<Tab>("summary");
+/** The chosen tab. If none is chosen or a run lacks it, the logs are shown. */
+export const tab = keptOnReload<Tab | "">("tab", "");
 
 /** `summary` is the static text of a report. */
 export function Tabs({ summary }: { summary?: HTMLElement }) {
@@ -30,7 +31,7 @@ export function Tabs({ summary }: { summary?: HTMLElement }) {
     sequence: recording.traffic,
   };
   const tabs = (Object.keys(has) as Tab[]).filter((name) => has[name]);
-  const shown = has[tab.value] ? tab.value : "logs";
+  const shown = tabs.find((name) => name === tab.value) ?? "logs";
   // Reveal the causes of an event when they are requested with the keyboard.
   useSignalEffect(() => void (explained.value >= 0 && (tab.value = "logs")));
   useKeys({

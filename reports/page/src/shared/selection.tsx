@@ -1,14 +1,16 @@
 // The node and the partition that the panels of a report are filtered by.
 
-import { signal, type Signal } from "@preact/signals";
+import type { Signal } from "@preact/signals";
+import { useLayoutEffect } from "preact/hooks";
 
 import { render, t } from "./language";
 import type { Lane, Recording } from "./report";
+import { keptOnReload } from "./view-state";
 
 /** The name of a server, broker or client; empty if none is selected. */
-export const selectedNode = signal("");
+export const selectedNode = keptOnReload("node", "");
 /** The name of a partition; empty if none is selected. */
-export const selectedPartition = signal("");
+export const selectedPartition = keptOnReload("partition", "");
 
 export function toggle(selection: Signal<string>, name: string): void {
   selection.value = selection.value === name ? "" : name;
@@ -56,6 +58,13 @@ export function topicOf(partition: string): string {
 
 export function Filters({ recording }: { recording: Recording }) {
   const partitions = recording.partitions.toSorted((a, b) => +a.is_internal - +b.is_internal);
+  // Another run, or a report that was written again, may lack what is selected.
+  useLayoutEffect(() => {
+    if (!nodeNames(recording).includes(selectedNode.value)) selectedNode.value = "";
+    if (!partitions.some(({ name }) => name === selectedPartition.value)) {
+      selectedPartition.value = "";
+    }
+  }, [recording]);
   return (
     <>
       <Filter
