@@ -11,7 +11,8 @@ use runner::interactive::InteractiveRun;
 use scenario::condition::Condition;
 use scenario::{ScenarioError, plan};
 
-use super::file::RunStatement;
+use super::file::{Phase, RunStatement};
+use crate::PhaseChange;
 use crate::playground::Playground;
 
 /// A client counts as working if its last completed operation is no older than this.
@@ -64,6 +65,37 @@ impl<'a> Examiner<'a> {
         let run = self.run_at(from);
         let is_reached = run.run_until(until, &mut |view| condition.is_true(view));
         Ok(if is_reached { Some(run.now()) } else { None })
+    }
+
+    /// The phase at `from`, and its changes up to `to`.
+    pub fn phase_changes(
+        &mut self,
+        phases: &[Phase],
+        from: Instant,
+        to: Instant,
+    ) -> Result<Vec<PhaseChange>, ScenarioError> {
+        let mut changes: Vec<PhaseChange> = Vec::new();
+        if phases.is_empty() {
+            return Ok(changes);
+        }
+        let mut conditions = Vec::new();
+        for phase in phases {
+            conditions.push(self.condition(&phase.condition)?);
+        }
+
+        let run = self.run_at(from);
+        loop {
+            let before = changes.last().map(|change| change.phase);
+            let mut phase = None;
+            let has_changed = run.run_until(to, &mut |view| {
+                phase = conditions.iter().position(|condition| condition.is_true(view));
+                Some(phase) != before
+            });
+            if !has_changed {
+                return Ok(changes);
+            }
+            changes.push(PhaseChange { at: run.now().as_micros(), phase });
+        }
     }
 
     fn error(&self, message: String) -> ScenarioError {

@@ -35,6 +35,9 @@ pub(super) struct LessonFile {
     /// The key takeaway of the lesson.
     pub rule: LocalisedText,
     pub source: Option<String>,
+    /// The phases that the cluster goes through. Every step shows the current one.
+    #[serde(default)]
+    pub phases: Vec<Phase>,
     pub steps: Vec<LessonStep>,
     pub challenge: Option<Challenge>,
     /// Named patches to the scenario. They are only validated here; the scenario parser reads them
@@ -45,6 +48,15 @@ pub(super) struct LessonFile {
 
 fn default_picture() -> Vec<Picture> {
     vec![Picture::Cluster]
+}
+
+/// A named state of the cluster that no view shows, such as a phase of a migration.
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Phase {
+    pub text: LocalisedText,
+    #[serde(skip_serializing)]
+    pub condition: String,
 }
 
 /// A view of a run.
@@ -174,19 +186,25 @@ pub(super) enum RunStatement {
 }
 
 #[derive(Debug, Deserialize, Serialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all(deserialize = "kebab-case"))]
 pub(super) struct Challenge {
     pub text: LocalisedText,
     pub variant: Option<String>,
     /// The maximum number of actions that the learner may apply to the cluster.
     #[serde(default)]
     pub moves: usize,
+    /// Whether an attempt fails if it also meets the goals without one of its moves.
+    #[serde(default)]
+    pub minimal: bool,
     /// The choices offered to the learner, who picks one option for each.
     #[serde(default)]
     pub choices: Vec<Choice>,
     pub goals: Vec<Goal>,
     #[serde(skip_serializing)]
     pub solution: Solution,
+    /// Plausible attempts that must not solve the challenge.
+    #[serde(default, skip_serializing)]
+    pub wrong_solutions: Vec<Solution>,
 }
 
 #[derive(Debug, Deserialize, Serialize)]
@@ -230,6 +248,7 @@ impl LessonFile {
     pub fn texts(&self) -> Vec<&LocalisedText> {
         let mut texts = vec![&self.title, &self.rule];
         texts.extend(&self.chapter);
+        texts.extend(self.phases.iter().map(|phase| &phase.text));
         for step in &self.steps {
             texts.push(&step.text);
             if let Some(prediction) = &step.prediction {

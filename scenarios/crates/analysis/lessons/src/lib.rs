@@ -1,6 +1,7 @@
 //! Interactive lessons. Each step shows part of a simulated run and may ask the learner for a
 //! prediction. The simulation determines the correct answers and grades the final challenge.
 
+mod challenge;
 mod error;
 mod examiner;
 mod file;
@@ -22,14 +23,13 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use toml::de::DeTable;
 
+pub use challenge::{Attempt, ChallengeResult};
 pub use error::PlaygroundError;
 pub use file::Answer;
 
 use crate::playground::{Fork, Playground};
 use examiner::Examiner;
-use file::{
-    Challenge, LessonFile, LessonStep, LocalisedText, Picture, Prediction, parse_moves, quoted,
-};
+use file::{LessonFile, LessonStep, LocalisedText, Picture, Prediction, quoted};
 
 /// The format version of lesson and puzzle files.
 const FORMAT: u32 = 1;
@@ -111,15 +111,17 @@ pub struct Scene {
     pub to: u64,
     /// The correct answer to the step's prediction question, if it has one.
     pub answer: Option<Answer>,
+    /// The lesson's phase at the start of the step, and its changes during the step.
+    pub phases: Vec<PhaseChange>,
 }
 
-/// The result of an attempt at a challenge.
+/// The beginning of one of a lesson's phases.
 #[derive(Clone, Debug, Serialize)]
-pub struct ChallengeResult {
-    /// Whether each goal was met.
-    pub goals: Vec<bool>,
-    /// Whether all goals were met within the allowed number of moves.
-    pub is_solved: bool,
+pub struct PhaseChange {
+    /// The time, in µs.
+    pub at: u64,
+    /// The index of the first phase whose condition is true from then on, if there is one.
+    pub phase: Option<usize>,
 }
 
 impl Lesson {
@@ -197,6 +199,8 @@ impl Lesson {
         let end = Instant::from_micros(traffic.until);
 
         let mut examiner = Examiner::new(&playground, seed);
+        // With a single examiner, every step would rewind the run.
+        let mut phase_examiner = Examiner::new(&playground, seed);
         let mut scenes = Vec::new();
         let mut previous_end = Instant::ZERO;
         for (index, step) in self.file.steps.iter().enumerate() {
@@ -210,7 +214,13 @@ impl Lesson {
                 Some(prediction) => Some(self.answer(prediction, to, &run, &mut examiner)?),
                 None => None,
             };
-            scenes.push(Scene { step: index, from: from.as_micros(), to: to.as_micros(), answer });
+            scenes.push(Scene {
+                step: index,
+                from: from.as_micros(),
+                to: to.as_micros(),
+                answer,
+                phases: phase_examiner.phase_changes(&self.file.phases, from, to)?,
+            });
         }
         Ok((run, scenes))
     }
@@ -296,59 +306,6 @@ impl Lesson {
         }
     }
 
-    fn challenge(&self) -> Result<&Challenge, ScenarioError> {
-        self.file.challenge.as_ref().ok_or_else(|| self.error("the lesson has no challenge"))
-    }
-
-    /// Returns the challenge scenario with the selected option of each choice applied. The default
-    /// is the first option.
-    ///
-    /// # Errors
-    /// An option does not exist, or the options make the scenario invalid.
-    pub fn challenge_with(&self, options: &[usize]) -> Result<Playground, ScenarioError> {
-        let challenge = self.challenge()?;
-        let mut variants: Vec<_> = challenge.variant.iter().collect();
-        for (index, choice) in challenge.choices.iter().enumerate() {
-            let selected = options.get(index).copied().unwrap_or(0);
-            let Some(option) = choice.options.get(selected) else {
-                return Err(self.error(format!("`{}` has no such option", quoted(&choice.text))));
-            };
-            variants.extend(&option.variant);
-        }
-        self.variant(variants)
-    }
-
-    /// Runs an attempt at the challenge to completion and grades it.
-    ///
-    /// # Errors
-    /// An option, a move or a goal is invalid for the scenario.
-    pub fn grade(
-        &self,
-        options: &[usize],
-        fork: &Fork,
-        seed: u64,
-    ) -> Result<ChallengeResult, PlaygroundError> {
-        let challenge = self.challenge()?;
-        let given = self.challenge_with(options)?;
-        let seed = given.scenario.seed.unwrap_or(seed);
-        let attempt = Playground { scenario: given.scenario_with(fork)?, ..given };
-
-        let mut observer = RunObserver { builds_recording: true, ..RunObserver::default() };
-        let (run, _) = attempt.run(&Fork::default(), seed, &mut observer)?;
-        let end =
-            Instant::from_micros(run_data::recording(&run).expect("the run was recorded").end);
-
-        let mut examiner = Examiner::new(&attempt, seed);
-        let mut goals = Vec::new();
-        for goal in &challenge.goals {
-            goals.push(examiner.holds(&goal.observe, end, &run)? == goal.expected);
-        }
-        Ok(ChallengeResult {
-            is_solved: !goals.contains(&false) && fork.moves() <= challenge.moves,
-            goals,
-        })
-    }
-
     /// Runs all steps and the challenge. Returns the scenes, and a message for each result that
     /// differs from the author's expectation.
     ///
@@ -376,31 +333,10 @@ impl Lesson {
             }
         }
 
-        if let Some(challenge) = &self.file.challenge {
-            mismatches.extend(self.check_challenge(challenge, seed)?);
+        if self.file.challenge.is_some() {
+            mismatches.extend(self.check_challenge(seed)?);
         }
         Ok((scenes, mismatches))
-    }
-
-    fn check_challenge(
-        &self,
-        challenge: &Challenge,
-        seed: u64,
-    ) -> Result<Option<String>, PlaygroundError> {
-        let solution = parse_moves(&challenge.solution.moves).map_err(|cause| self.error(cause))?;
-        let result = self.grade(&challenge.solution.choices, &solution, seed)?;
-        Ok(if let Some(missed) = result.goals.iter().position(|is_reached| !is_reached) {
-            Some(format!(
-                "the solution does not meet the goal `{}`",
-                quoted(&challenge.goals[missed].text)
-            ))
-        } else if !result.is_solved {
-            Some("the solution has too many moves".to_owned())
-        } else if self.grade(&[], &Fork::default(), seed)?.is_solved {
-            Some("the challenge is solved by doing nothing".to_owned())
-        } else {
-            None
-        })
     }
 }
 

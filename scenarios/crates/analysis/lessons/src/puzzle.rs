@@ -28,6 +28,9 @@ struct PuzzleFile {
     invariants: SortedMap<String, LocalisedText>,
     #[serde(skip_serializing)]
     start: String,
+    /// How long after the violation the two servers are compared.
+    #[serde(skip_serializing)]
+    aftermath: Option<String>,
     log: Option<LogTable>,
     /// The page offers the solution as one more hint after these.
     hints: Vec<LocalisedText>,
@@ -52,6 +55,8 @@ pub struct Puzzle {
     file: PuzzleFile,
     /// The time at which the learner takes over, in µs.
     start: u64,
+    /// How long after the violation the two servers are compared, in µs.
+    aftermath: u64,
     solution: Fork,
     source: LessonSource,
     #[serde(skip)]
@@ -108,12 +113,15 @@ impl Puzzle {
         let Some(seed) = buggy.scenario.seed else {
             return Err(source.error("the scenario of a puzzle must set `seed`"));
         };
-        let start = what_if::parse_duration(&file.start).map_err(|cause| source.error(cause))?;
+        let parse = |text: &str| what_if::parse_duration(text).map_err(|cause| source.error(cause));
+        let start = parse(&file.start)?;
+        let aftermath = file.aftermath.as_deref().map(parse).transpose()?;
         let solution = parse_moves(&file.solution).map_err(|cause| source.error(cause))?;
         Ok(Self {
             name: buggy.scenario.name.value.clone(),
             file,
             start: start.as_micros(),
+            aftermath: aftermath.map_or(0, |time| time.as_micros()),
             solution,
             source: source.clone(),
             buggy,

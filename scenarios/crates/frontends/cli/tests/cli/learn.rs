@@ -1,6 +1,9 @@
 //! Lessons: expected answers, translations and authoring errors. The tests in `reports/page` run
 //! the lessons in a browser.
 
+use import::Source;
+use lessons::{Attempt, Lesson, LessonSource};
+
 use super::{Finished, assert_has, rehearsal, root, scenario};
 
 #[test]
@@ -12,16 +15,64 @@ fn all_built_in_lessons_pass_their_check() {
     assert_eq!(output.out.matches(" puzzle\n").count(), 8);
 }
 
+/// The sources of the built-in lessons, ordered by file name.
+fn built_in_lessons() -> Vec<LessonSource> {
+    let read = |name: String| {
+        let text = std::fs::read_to_string(&name).expect("the content is UTF-8");
+        Source { name, text }
+    };
+    let mut sources = Vec::new();
+    for entry in std::fs::read_dir(root().join("scenarios/lessons")).expect("the lessons exist") {
+        let path = entry.expect("directory entries are readable").path().display().to_string();
+        if let Some(stem) = path.strip_suffix(".lesson.toml") {
+            let scenario = read(format!("{stem}.toml"));
+            sources.push(LessonSource { lesson: read(path), scenario });
+        }
+    }
+    sources.sort_by(|a, b| a.lesson.name.cmp(&b.lesson.name));
+    sources
+}
+
 /// A lesson is rejected unless every text has the same languages as the title, so checking the
 /// title is enough.
 #[test]
-fn all_lessons_have_both_languages_a_prediction_and_a_challenge() {
-    for entry in std::fs::read_dir(root().join("scenarios/lessons")).expect("the lessons exist") {
-        let path = entry.expect("directory entries are readable").path();
-        if path.to_string_lossy().ends_with(".lesson.toml") {
-            let text = std::fs::read_to_string(path).expect("the content is UTF-8");
-            assert_has(&text, &["title.en", "title.ko", "prediction", "[challenge]"]);
-        }
+fn all_lessons_have_both_languages_a_prediction_and_two_wrong_solutions() {
+    for source in built_in_lessons() {
+        assert_has(&source.lesson.text, &["title.en", "title.ko", "prediction"]);
+        let lesson = Lesson::parse(&source).expect("the lesson is valid");
+        let wrong = lesson.wrong_solutions().expect("the lesson has a challenge");
+        assert!(wrong.len() >= 2, "{}", lesson.name);
+    }
+}
+
+/// Asserts that only the right solution passes, however long the learner watches the run.
+fn assert_waiting_changes_nothing(source: &LessonSource) {
+    let lesson = Lesson::parse(source).expect("the lesson is valid");
+    let solves_after_waiting = |attempt: &Attempt| {
+        let mut fork = attempt.fork.clone();
+        fork.extra_minutes = 2;
+        lesson.grade(&attempt.options, &fork, 1).expect("the attempt is valid").is_solved
+    };
+
+    let solution = lesson.solution().expect("the lesson has a challenge");
+    assert!(solves_after_waiting(&solution), "{}", lesson.name);
+    for wrong in lesson.wrong_solutions().expect("the lesson has a challenge") {
+        assert!(!solves_after_waiting(&wrong), "{}: {wrong:?}", lesson.name);
+    }
+}
+
+#[test]
+fn waiting_does_not_solve_a_challenge_with_a_deadline() {
+    let sources = built_in_lessons();
+    let source = sources.iter().find(|source| source.lesson.name.contains("the-leader-dies"));
+    assert_waiting_changes_nothing(source.expect("the lesson exists"));
+}
+
+#[test]
+#[ignore = "full suite"]
+fn waiting_solves_no_challenge() {
+    for source in built_in_lessons() {
+        assert_waiting_changes_nothing(&source);
     }
 }
 
@@ -40,6 +91,9 @@ fn check_example(part: &str, by: &str) -> Finished {
 #[test]
 fn lesson_authoring_errors_are_reported() {
     let works = "works = \"write(app)\"";
+    let solution = r#"[["3s", { node = ["kill", "zk-1"] }], ["4s", { node = ["pause", "zk-2"] }]]"#;
+    let both_down = r#"{ moves = [["2s", { node = ["kill", "zk-1"] }], ["3s""#;
+    let zk_1_down = r#"timeline.steps = [{ at = "2s", do = "kill", nodes = "zk-1" }]"#;
     for (part, by, code, expected) in [
         ("", "", 0, "PASS one-of-three 3 steps"),
         ("expected    = false", "expected = true", 1, "`Can the client still write?` is no"),
@@ -50,6 +104,12 @@ fn lesson_authoring_errors_are_reported() {
             "does not meet the goal `The client waits.`",
         ),
         ("moves          = 2", "moves = 1", 1, "too many moves"),
+        ("\"4s\", { node", "\"25s\", { node", 1, "does not meet the goal"),
+        // The client still waits for the election at the end, but not a minute later.
+        (solution, "[[\"17s\", { node = [\"pause\", \"zk-3\"] }]]", 1, "does not meet the goal"),
+        ("{ moves = [[\"3s\"", both_down, 1, "wrong solution 1 solves the challenge"),
+        ("moves          = 2", "moves = 0", 1, "wrong solution 1 has too many moves"),
+        ("timeline.steps = []", zk_1_down, 1, "a move that is not necessary"),
         ("timeline.steps = []", "cluster.zookeeper = 2", 1, "solved by doing nothing"),
         ("expected    = \"2\"", "expected = \"0\"", 1, "serve clients?` is `2`"),
         ("serving) = 0", "serving) > 0", 3, "2 options hold"),
