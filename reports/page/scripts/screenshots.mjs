@@ -7,6 +7,7 @@
 //   --sizes LIST    widths, or widths and heights: `1440,390,1280x720`; by default, 1440x900
 //   --schemes LIST  `light,dark`; by default, light
 //   --language ko   the Korean text
+//   --projector     projector mode
 //   --start         also saves the start of each step
 //   --pictures      saves only the pictures, without any prose
 
@@ -22,6 +23,7 @@ const { values: options, positionals } = parseArgs({
     sizes: { type: "string", default: "1440" },
     schemes: { type: "string", default: "light" },
     language: { type: "string", default: "en" },
+    projector: { type: "boolean" },
     start: { type: "boolean" },
     pictures: { type: "boolean" },
   },
@@ -52,7 +54,7 @@ async function saveStep(lesson, number, step) {
   await page.evaluate((hash) => (location.hash = hash), `lesson/${lesson}/${step}`);
   await page.locator(`.screen[data-step="${lesson}/${step}"]`).waitFor();
   // With reduced motion, a step jumps to its end once its question is skipped.
-  await page.evaluate(() => document.querySelector(".question .plain")?.click());
+  await page.evaluate(() => document.querySelector(".question:not(.answered) .plain")?.click());
   const name = `${String(number).padStart(2, "0")}-${lesson}-${step}`;
   await save(`${name}-end`);
   if (!options.start) return;
@@ -66,6 +68,9 @@ await page.goto(server.url);
 await page.addStyleTag({
   content: ".busy { display: none } @media (max-width: 900px) { .turning { display: none } }",
 });
+if (options.projector) {
+  await page.evaluate(() => document.documentElement.classList.add("projector"));
+}
 if (options.pictures) {
   await page.addStyleTag({ content: "figcaption { visibility: hidden }" });
 }

@@ -86,7 +86,7 @@ for (const { language, device, command, yes, no, ...texts } of LEARNERS) {
       await press(page.getByRole("link", { name: texts.all, exact: true }));
       await expect(page.locator(".course")).toContainText(texts.score);
       const file = await downloaded(page, () => press(button(page, texts.save)));
-      expect(readFileSync(file, "utf8")).toMatch(/"quorum","6",.*,"true","false","false"/);
+      expect(readFileSync(file, "utf8")).toMatch(/"quorum","6",.*,"Yes","No","false"/);
       expect(readFileSync(file, "utf8")).toMatch(/"quorum","7",.*,"zk-2","zk-2","true"/);
     },
   );

@@ -76,6 +76,66 @@ test("a solution is a link, which counts only for its author @smoke", async ({ p
   await expect(page.getByText("0 of 8 completed")).toBeVisible();
 });
 
+const builtIn = testOf("learn");
+
+builtIn(
+  "moves survive an earlier move, a reload and a new start @both @smoke",
+  async ({ page }) => {
+    const moves = movesOf(page).locator("span");
+    await visit(page, "#puzzle/stale-read");
+    await button(page, "+5 s").click();
+    await makeMove(page, DEVICES.mouse, "Kill: zk-2");
+    await button(page, "−1 s").click();
+    await makeMove(page, DEVICES.keyboard, "Pause: zk-1");
+    const both = ["Pause: zk-1", "Kill: zk-2"];
+    await expect(moves).toHaveText(both);
+    await page.reload();
+    await expect(moves).toHaveText(both);
+
+    await button(page, "Start again").click();
+    await expect(moves).toHaveCount(0);
+    await button(page, "Undo").click();
+    await expect(moves).toHaveText(both);
+    await button(page, "Remove this move: Kill: zk-2").click();
+    await expect(moves).toHaveText(["Pause: zk-1"]);
+    await button(page, "Undo").click();
+    await expect(moves).toHaveText(both);
+    await button(page, "Undo").click();
+    await expect(moves).toHaveText(["Kill: zk-2"]);
+
+    await visit(page, "#puzzle/stale-read/6:hold:zk-3:zk-1");
+    await expect(statusOf(page)).toContainText("Solved!");
+    await visit(page, "#puzzle/stale-read");
+    await expect(moves).toHaveText(["Kill: zk-2"]);
+  },
+);
+
+builtIn(
+  "the correct server's reader waits instead of reading an old value @both",
+  async ({ page }) => {
+    await visit(page, "#puzzle/stale-read/6:hold:zk-3:zk-1");
+    await expect(statusOf(page)).toContainText("Solved!");
+    const reader = page.locator(".node.clients", { hasText: "reader" });
+    await expect(reader).not.toContainText("waiting");
+    await button(page, "Correct server").click();
+    await expect(reader).toContainText("waiting");
+  },
+);
+
+builtIn("a solved puzzle uses no numbers that its picture lacks @both", async ({ page }) => {
+  for (const link of [
+    "stored-twice/7:hold:kafka-1:shop,14:release:kafka-1:shop",
+    "two-leaders/3:hold:controller-3:controller-1,3:release:controller-1:controller-3," +
+      "4:kill:controller-3,5:start:controller-3,6:release:controller-2:controller-3," +
+      "9:release:controller-3:controller-1",
+  ]) {
+    await visit(page, "#puzzles");
+    await visit(page, `#puzzle/${link}`);
+    await expect(statusOf(page)).toContainText("Solved!");
+    await expect(page.locator("figcaption")).not.toContainText(/batch \d|node \d/);
+  }
+});
+
 test("a damaged link opens the puzzle without moves", async ({ page }) => {
   for (const moves of ["6:wipe:zk-1", "6:kill:zk-9", "<b>"]) {
     await visit(page, `#puzzle/stale-read/${moves}`);

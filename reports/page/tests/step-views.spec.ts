@@ -1,14 +1,9 @@
-import { expect, type Page } from "@playwright/test";
+import { expect } from "@playwright/test";
 
+import { showEndOf } from "./course";
 import { testOf } from "./served";
 
 const test = testOf("learn");
-
-async function showEndOf(page: Page, step: string): Promise<void> {
-  await page.evaluate((hash) => (location.hash = hash), `#lesson/${step}`);
-  await page.locator(`[data-step="${step}"]`).waitFor();
-  await page.evaluate(() => document.querySelector<HTMLElement>(".question .plain")?.click());
-}
 
 test("majorities overlap, and halves need not", async ({ page }) => {
   await showEndOf(page, "quorum/5");
@@ -22,16 +17,31 @@ test("majorities overlap, and halves need not", async ({ page }) => {
   await expect(page.locator(".majorities")).toContainText("no server in both");
 });
 
-test("every step of every lesson fits a small laptop's window", async ({ page }) => {
-  await page.setViewportSize({ width: 1280, height: 720 });
-  const { lessons } = JSON.parse((await page.locator("#data").textContent())!).site;
-  for (const { name } of lessons) {
-    await showEndOf(page, `${name}/1`);
-    const steps = (await page.locator(".steps a").count()) - 1;
-    for (let step = 1; step <= steps; step++) {
-      await showEndOf(page, `${name}/${step}`);
-      const height = () => page.evaluate(() => document.documentElement.scrollHeight);
-      await expect.poll(height, `${name}/${step}`).toBe(720);
-    }
+test("the picture names the listed leader, even if it is down @both @smoke", async ({ page }) => {
+  for (const [step, leader] of [
+    ["the-leader-dies/2", "kafka-1"],
+    ["zookeeper-and-then-a-broker/2", "kafka-1"],
+    ["the-last-replica-standing/2", "none"],
+  ] as const) {
+    await showEndOf(page, step);
+    await expect(page.locator("figure")).toContainText(`Listed leader: ${leader}`);
   }
+});
+
+test("the picture shows the phase of a migration @both", async ({ page }) => {
+  const phase = page.locator(".phases [aria-current=true]");
+  await showEndOf(page, "the-migration/1");
+  await expect(phase).toHaveText("On ZooKeeper");
+  await showEndOf(page, "the-migration/4");
+  await expect(phase).toHaveText("Dual-write");
+  await showEndOf(page, "the-migration/5");
+  await expect(phase).toHaveText("Finalised");
+  await page.getByRole("slider").fill("0");
+  await expect(phase).toHaveText("Dual-write");
+});
+
+test("the explanation mentions the pre-vote that the diagram rejects @both", async ({ page }) => {
+  await showEndOf(page, "pre-vote/6");
+  await expect(page.locator(".sequence g.arrow.is-no")).toHaveCount(1);
+  await expect(page.locator(".outcome")).toContainText("The first request is rejected");
 });

@@ -3,18 +3,20 @@
 
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { useEffect } from "preact/hooks";
+import { useEffect, useLayoutEffect } from "preact/hooks";
 
-import { ask, type Fork } from "../shared/backend";
+import { ask, problem, type Fork } from "../shared/backend";
 import type { LessonEntry } from "../shared/contents";
-import { note, type Challenge, type Lesson } from "./course";
-import { active, open } from "../playground/forks";
+import { challengeAttempts, type ChallengeAttempt } from "./attempts";
+import type { Challenge, Lesson } from "./course";
+import { note, questionOf } from "./progress";
+import { activate, active, activeIndex, open, runs } from "../playground/forks";
 import { say, t } from "../shared/language";
 import { linkTo } from "../shared/link";
 import { Live } from "../playground/live";
-import { isPlaying } from "../shared/playback";
+import { isPlaying, isWaiting } from "../shared/playback";
 import { Inline, Paragraphs } from "../shared/prose";
-import { columnAt, valueAt, type Recording } from "../shared/report";
+import { columnAt, seconds, valueAt, type Recording } from "../shared/report";
 import { moveTo } from "../shared/state";
 
 interface Props {
@@ -42,8 +44,11 @@ export function ChallengePage(props: Props) {
   );
 }
 
+/** Mirrors `ChallengeResult` in `challenge.rs`. */
 interface Marks {
   goals: boolean[];
+  at: number;
+  is_minimal: boolean | null;
   is_solved: boolean;
 }
 
@@ -64,30 +69,64 @@ function readyAt({ samples, ensembles, clients, steps }: Recording): number {
   return Math.min(ready, ...steps.map((step) => step.at - 1e6));
 }
 
+function hasMoves({ forks }: ChallengeAttempt): boolean {
+  return forks.some((fork) => fork.actions.length > 0);
+}
+
 function Attempt({ entry, lesson, challenge, children }: Props & { challenge: Challenge }) {
   const options = useSignal(challenge.choices.map(() => 0));
   const isOpen = useSignal(false);
   const marked = useSignal<(Marks & { fork: Fork }) | undefined>(undefined);
-  const start = async () => {
-    const subject = { challenge: { lesson: entry.source, options: options.value } };
-    const run = await open(linkTo(subject));
-    if (!run) return;
-    if (challenge.moves > 0) moveTo(readyAt(run.report.recording));
-    isOpen.value = true;
+  /** The last attempt with moves that the learner replaced with a new one. */
+  const replaced = useSignal<ChallengeAttempt | undefined>(undefined);
+
+  const current = (): ChallengeAttempt => ({
+    options: options.value,
+    forks: runs.value.map((run) => run.fork),
+    active: activeIndex.value,
+  });
+  /** Opens an earlier attempt, or a new one. Returns whether that succeeded. */
+  const load = async (chosen: number[], earlier?: ChallengeAttempt): Promise<boolean> => {
+    options.value = chosen;
+    const link = linkTo({ challenge: { lesson: entry.source, options: chosen } });
+    const { forks, active } = earlier ?? link;
+    const time = forks[active]!.actions.at(-1)?.[0];
+    const run = await open({ ...link, forks, active, time });
+    if (!run) return false;
+    if (time === undefined && challenge.moves > 0) moveTo(readyAt(run.report.recording));
+    return (isOpen.value = true);
   };
-  useEffect(() => void start(), [options.value]);
+  const replace = (chosen: number[], earlier?: ChallengeAttempt): void => {
+    if (hasMoves(current())) replaced.value = current();
+    else if (earlier) replaced.value = undefined;
+    load(chosen, earlier);
+  };
+  const begin = async (): Promise<void> => {
+    const defaults = options.value;
+    const saved = challengeAttempts.get(lesson.name);
+    // Without a problem, the run was cancelled because the learner has left the page.
+    if (saved && ((await load(saved.options, saved)) || !problem.value)) return;
+    if ((await load(defaults)) && saved) problem.value = t("site-moves-not-restored");
+  };
+  useEffect(() => void begin(), []);
+  useLayoutEffect(() => {
+    if (isOpen.value) challengeAttempts.set(lesson.name, current());
+  }, [isOpen.value, runs.value, activeIndex.value]);
+
   const fork = isOpen.value ? active.value.fork : undefined;
   const marks = marked.value?.fork === fork ? marked.value : undefined;
-  const mark = async () => {
+  const mark = async (): Promise<void> => {
+    if (isWaiting.value) return;
     isPlaying.value = false;
     const request = { lesson: entry.source, options: options.value, fork: fork! };
     const answer = await ask<Marks>({ mark: request });
     if (!answer) return;
     marked.value = { ...answer, fork: fork! };
-    moveTo(Infinity);
-    if (answer.is_solved) note(lesson, "challenge", challenge.text, true, true);
+    moveTo(answer.at);
+    if (answer.is_solved) note(questionOf(lesson, "challenge", challenge.text), true, true);
   };
   const moves = fork ? movesOf(fork) : 0;
+  const earlier = replaced.value;
   return (
     <>
       <div class="task">
@@ -104,22 +143,29 @@ function Attempt({ entry, lesson, challenge, children }: Props & { challenge: Ch
                 </span>
                 <select
                   onChange={({ currentTarget }) =>
-                    (options.value = options.value.with(index, currentTarget.selectedIndex))
+                    replace(options.value.with(index, currentTarget.selectedIndex))
                   }
                 >
-                  {choice.options.map((option) => (
-                    <option>{say(option.text).replaceAll("`", "")}</option>
+                  {choice.options.map((option, number) => (
+                    <option selected={number === options.value[index]}>
+                      {say(option.text).replaceAll("`", "")}
+                    </option>
                   ))}
                 </select>
               </label>
             ))}
-            <b>{t("picture-goals")}</b>
+            <b>
+              {marks ? t("lesson-goals-at", { time: seconds(marks.at, 0) }) : t("picture-goals")}
+            </b>
             <ul class="goals">
               {challenge.goals.map((goal, index) => (
                 <Goal isReached={marks?.goals[index]}>
                   <Inline text={goal.text} />
                 </Goal>
               ))}
+              {challenge.minimal && (
+                <Goal isReached={marks?.is_minimal ?? undefined}>{t("lesson-minimal")}</Goal>
+              )}
               {(challenge.moves > 0 || moves > 0) && (
                 <Goal isReached={moves > challenge.moves ? false : marks && true}>
                   {t("lesson-moves", { count: moves, max: challenge.moves })}
@@ -130,18 +176,39 @@ function Attempt({ entry, lesson, challenge, children }: Props & { challenge: Ch
               <button class={`button ${marks ? "" : "primary"}`} onClick={mark}>
                 {t("lesson-check")}
               </button>
-              <button class="plain" onClick={start}>
+              <button class="plain" onClick={() => replace(options.value)}>
                 {t("site-start-again")}
               </button>
+              {earlier && (
+                <button class="plain" onClick={() => replace(earlier.options, earlier)}>
+                  {t("lesson-previous-attempt")}
+                </button>
+              )}
             </div>
+            <Runs />
             <p role="status" class={marks?.is_solved ? "right" : "wrong"}>
               {marks && <b>{t(marks.is_solved ? "site-solved" : "site-not-yet-start-again")}</b>}
+              {marks && !marks.is_solved && fork.extra_minutes > 0 && ` ${t("lesson-no-waiting")}`}
             </p>
             {children}
           </section>
         </Live>
       )}
     </>
+  );
+}
+
+/** A move in the past starts another run. These buttons lead back to the earlier ones. */
+function Runs() {
+  if (runs.value.length === 1) return null;
+  return (
+    <div class="segments">
+      {runs.value.map((_, index) => (
+        <button aria-pressed={index === activeIndex.value} onClick={() => activate(index)}>
+          {t("live-run", { number: index + 1 })}
+        </button>
+      ))}
+    </div>
   );
 }
 

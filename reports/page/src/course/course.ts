@@ -1,13 +1,12 @@
-// Lessons as serialised by `file.rs` in the `lessons` crate, their runs, and the learner's
-// predictions and solved challenges.
+// Lessons as serialised by `file.rs` in the `lessons` crate, and their runs.
 
-import { signal } from "@preact/signals";
+import { computed } from "@preact/signals";
 
 import { ask, problem, type LessonSource, type Source } from "../shared/backend";
-import type { LessonEntry } from "../shared/contents";
+import { contents, hasSources, type LessonEntry } from "../shared/contents";
 import { say, t, type Text } from "../shared/language";
 import { decodeReport, type Purpose, type Report } from "../shared/report";
-import { download, stored } from "../shared/stored";
+import { stored } from "../shared/stored";
 
 export type Picture =
   | "cluster"
@@ -54,6 +53,8 @@ export interface LessonStep {
 export interface Challenge {
   text: Text;
   moves: number;
+  /** Whether every move must be necessary. */
+  minimal: boolean;
   choices: { text: Text; options: { text: Text }[] }[];
   goals: { text: Text }[];
 }
@@ -66,19 +67,50 @@ export interface Lesson {
   picture: Picture[];
   rule: Text;
   source: string | null;
+  phases: { text: Text }[];
   steps: LessonStep[];
   challenge: Challenge | null;
+}
+
+/** Mirrors `Scene` in `lib.rs`. */
+export interface StepScene {
+  step: number;
+  from: number;
+  to: number;
+  answer: Answer | null;
+  phases: { at: number; phase: number | null }[];
 }
 
 /** The run of one lesson variant, and the time range that each step shows. */
 export interface Scenes {
   report: Report;
-  scenes: { step: number; from: number; to: number; answer: Answer | null }[];
+  scenes: StepScene[];
   scenario: string;
 }
 
-/** All lessons. Lessons loaded from the user's files come first. */
-export const lessons = signal<LessonEntry[]>([]);
+/** The simulator validates the source. */
+function areLessons(value: unknown): value is LessonEntry[] {
+  const isLesson = (entry: Partial<LessonEntry> | null): boolean =>
+    typeof entry?.name === "string" && Boolean(entry.title && entry.source);
+  return Array.isArray(value) && value.every(isLesson);
+}
+
+/**
+ * The lessons from the user's files. They end with the tab, because they hide the built-in lessons
+ * of the same name.
+ */
+export const ownLessons = stored("own-lessons", [], areLessons, "tab");
+
+function withFirst(first: LessonEntry[], others: LessonEntry[]): LessonEntry[] {
+  return [...first, ...others.filter(({ name }) => first.every((lesson) => lesson.name !== name))];
+}
+
+/** All lessons. The user's own come first. */
+export const lessons = computed(() => {
+  // The static site replaces `contents.lessons` once it has loaded their sources.
+  void hasSources.value;
+  return withFirst(ownLessons.value, contents.lessons);
+});
 
 const answers = new Map<string, Promise<unknown>>();
 
@@ -115,78 +147,10 @@ export async function addLessons(files: Source[]): Promise<string | undefined> {
     if (!scenario) break;
     const parsed = await loadLesson({ lesson, scenario });
     if (!parsed) return undefined;
-    added.push({ ...parsed, source: { lesson, scenario } });
+    const { name, title, chapter, minutes } = parsed;
+    added.push({ name, title, chapter, minutes, source: { lesson, scenario } });
   }
   if (added.length === 0) problem.value = t("site-lesson-two-files-name");
-  const isReplaced = ({ name }: LessonEntry) => added.some((lesson) => lesson.name === name);
-  lessons.value = [...added, ...lessons.value.filter((lesson) => !isReplaced(lesson))];
+  else ownLessons.update((known) => withFirst(added, known));
   return added[0]?.name;
-}
-
-interface Entry {
-  lesson: string;
-  /** The step number, `challenge` or `puzzle`. */
-  step: number | "challenge" | "puzzle";
-  text: string;
-  predicted: Answer;
-  computed: Answer;
-}
-
-function isEntry(entry: Partial<Record<keyof Entry, unknown>> | null): boolean {
-  const { lesson, step, text, predicted, computed } = entry ?? {};
-  const isAnswer = (answer: unknown) => typeof answer === "boolean" || typeof answer === "string";
-  const isStep = typeof step === "number" || step === "challenge" || step === "puzzle";
-  const hasTexts = typeof lesson === "string" && typeof text === "string";
-  return hasTexts && isStep && isAnswer(predicted) && isAnswer(computed);
-}
-
-function areEntries(value: unknown): value is Entry[] {
-  return Array.isArray(value) && value.every(isEntry);
-}
-
-/**
- * The learner's predictions. Only the first one for each question counts. A solved challenge or
- * puzzle is stored as a correct prediction.
- */
-const entries = stored("predictions", [], areEntries);
-
-export function note(
-  lesson: { name: string },
-  step: Entry["step"],
-  question: Text,
-  predicted: Answer,
-  computed: Answer,
-): void {
-  // A question whose text has changed counts as a new question.
-  const text = (question.en ?? question.ko ?? "").trim();
-  const isSame = (entry: Entry) =>
-    entry.lesson === lesson.name && entry.step === step && entry.text === text;
-  const entry = { lesson: lesson.name, step, text, predicted, computed };
-  entries.update((known) => (known.some(isSame) ? known : [...known, entry]));
-}
-
-export function score(name: string) {
-  const own = entries.value.filter((entry) => entry.lesson === name);
-  const decided = own.filter((entry) => typeof entry.step === "number");
-  const right = decided.filter((entry) => entry.predicted === entry.computed).length;
-  return { right, decided: decided.length, isSolved: own.length > decided.length };
-}
-
-/**
- * Exports a CSV file with one row per prediction, so that a teacher can concatenate the files of a
- * class.
- */
-export function exportAnswers(learner: string): void {
-  const rows = entries.value.map(({ lesson, step, text, predicted, computed }) => {
-    return [learner, lesson, step, text, predicted, computed, predicted === computed];
-  });
-  // Escape cells that a spreadsheet would interpret as formulas.
-  const cell = (value: unknown) => {
-    const text = String(value).replace(/\s+/g, " ").trim();
-    return `"${text.replace(/^[=+@-]/, "'$&").replaceAll('"', '""')}"`;
-  };
-  const lines = rows.map((row) => `${row.map(cell).join(",")}\r\n`);
-  // Excel reads UTF-8 only after a byte order mark.
-  const head = "\ufefflearner,lesson,step,text,predicted,computed,right\r\n";
-  download(`answers${learner && "-"}${learner}.csv`, head + lines.join(""));
 }

@@ -6,18 +6,18 @@ import { useEffect } from "preact/hooks";
 
 import { problem, Status } from "../shared/backend";
 import { hasSources } from "../shared/contents";
-import { lessons, loadLesson, loadScenes, type Picture } from "./course";
+import { lessons, loadLesson, loadScenes, type Lesson, type StepScene } from "./course";
 import { language, say, t } from "../shared/language";
 import { Transport } from "./lesson";
 import { scene } from "../shared/playback";
 import { isForLearners } from "../shared/sentence";
 import { report, show } from "../shared/state";
-import { StepViews } from "./step-views";
+import { Phases, StepViews } from "./step-views";
 
 /** `place` is a step number, or empty for the lesson's last step. */
 export function Embed({ name, place }: { name: string; place: string }) {
   const entry = lessons.value.find((lesson) => lesson.name === name);
-  const picture = useSignal<Picture[] | undefined>(undefined);
+  const shown = useSignal<(StepScene & { lesson: Lesson }) | undefined>(undefined);
   const reportMissing = () => void (problem.value = t("share-no-such-step"));
   const load = async () => {
     if (!entry) return reportMissing();
@@ -28,12 +28,13 @@ export function Embed({ name, place }: { name: string; place: string }) {
     if (!step) return reportMissing();
     const scenes = await loadScenes(entry.source, step.variant);
     if (!scenes) return;
-    const { from, to } = scenes.scenes.find((scene) => scene.step === index)!;
+    const own = scenes.scenes.find((scene) => scene.step === index)!;
+    const { from, to } = own;
     batch(() => {
       isForLearners.value = true;
       scene.value = { from, to, show: step.show, about: step.subject };
       show(scenes.report, to);
-      picture.value = step.picture;
+      shown.value = { ...own, lesson };
     });
   };
   useEffect(() => {
@@ -42,10 +43,14 @@ export function Embed({ name, place }: { name: string; place: string }) {
   return (
     <div class="embed">
       <Status />
-      {picture.value && (
+      {shown.value && (
         <>
           <div class="screen" tabIndex={0}>
-            <StepViews report={report.value} picture={picture.value} />
+            <Phases lesson={shown.value.lesson} changes={shown.value.phases} />
+            <StepViews
+              report={report.value}
+              picture={shown.value.lesson.steps[shown.value.step]!.picture}
+            />
           </div>
           <Transport />
         </>

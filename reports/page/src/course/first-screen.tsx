@@ -21,7 +21,7 @@ import { cursor, moveTo, report } from "../shared/state";
 const START = 5.5e6;
 /** While playback is paused, a click skips this far ahead to show its consequence, in µs. */
 const CONSEQUENCE = 6e6;
-/** Every click simulates the whole run again, so a run that has grown this much starts again. */
+/** Every click simulates the whole run again, so a run that has grown this much ends. */
 const EXTRA_MINUTES_MAX = 10;
 
 /** The clicked servers that wait for the simulator, oldest first. */
@@ -42,14 +42,19 @@ function isDown(name: string): boolean {
   return valueAt(serverNamed(name)!.state, cursor.value) === "down";
 }
 
+const hasEnded = computed(
+  () => isAtEnd.value && active.value.fork.extra_minutes >= EXTRA_MINUTES_MAX,
+);
+
 const status = computed(() => {
   const [node] = clicked.value;
   if (node) return t(isDown(node) ? "first-restarting" : "first-killing", { node });
+  if (hasEnded.value) return t("first-ended");
   const { ensembles, clients } = report.value.recording;
   const { up, voters, leader } = valueAt(ensembles[0]!.state, cursor.value)!;
   if (2 * up <= voters) return t("first-no-majority", { up, voters });
   if (leader === null) return t("first-no-leader", { up, voters });
-  const isStopped = stoppedSince(report.value, clients[0]!.operation, cursor.value) !== undefined;
+  const isStopped = stoppedSince(report.value, clients[0]!.name, cursor.value) !== undefined;
   return t(isStopped ? "first-client-waits" : "first-writes-continue", { up, voters });
 });
 
@@ -84,9 +89,8 @@ async function killOrRestart(name: string): Promise<void> {
 
 /** Keeps the cluster running when playback reaches the end of the run. */
 async function carryOn(): Promise<void> {
-  const { actions, extra_minutes } = active.value.fork;
-  if (actions.length > 0 && extra_minutes < EXTRA_MINUTES_MAX) await extend();
-  else await start();
+  if (active.value.fork.actions.length === 0) await start();
+  else if (!hasEnded.value) await extend();
 }
 
 export function FirstScreen() {

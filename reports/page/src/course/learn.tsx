@@ -3,11 +3,12 @@
 import { useSignal } from "@preact/signals";
 
 import { contents, type LessonEntry } from "../shared/contents";
-import { addLessons, exportAnswers, lessons, score } from "./course";
+import { addLessons, lessons } from "./course";
 import { FileInput } from "../shared/file-input";
 import { FirstScreen } from "./first-screen";
 import { language, say, t } from "../shared/language";
 import { OpenLink } from "../shared/link-field";
+import { bookmarks, exportAnswers, resumeAddress, score } from "./progress";
 import { Inline } from "../shared/prose";
 import { PuzzleList } from "./puzzle-list";
 import { hasUnreadableItem } from "../shared/stored";
@@ -15,15 +16,19 @@ import { hasUnreadableItem } from "../shared/stored";
 const isSolved = ({ name }: LessonEntry) => score(name).isSolved;
 
 function Ways() {
-  const next = lessons.value.find((lesson) => !isSolved(lesson));
+  const unsolved = lessons.value.filter((lesson) => !isSolved(lesson));
+  const [begun] = bookmarks.value.flatMap(([name]) =>
+    unsolved.filter((lesson) => lesson.name === name),
+  );
+  const next = begun ?? unsolved[0];
   return (
     <div class="ways">
       <div class="box">
         <h2>{t("first-see")}</h2>
         <p>{t("first-see-hint")}</p>
         {next && (
-          <a class="button primary" href={`#lesson/${next.name}`}>
-            {t(lessons.value.some(isSolved) ? "course-continue" : "course-start", {
+          <a class="button primary" href={resumeAddress(next.name)}>
+            {t(begun || lessons.value.some(isSolved) ? "course-continue" : "course-start", {
               title: say(next.title),
             })}
           </a>
@@ -84,7 +89,7 @@ function Chapter({ chapter }: { chapter: LessonEntry[] }) {
           const { right, decided, isSolved } = score(lesson.name);
           return (
             <li>
-              <a href={`#lesson/${lesson.name}`}>
+              <a href={resumeAddress(lesson.name)}>
                 <i class={isSolved ? "right" : ""}>
                   {isSolved ? "✓" : lessons.value.indexOf(lesson) + 1}
                 </i>
@@ -115,6 +120,11 @@ export function Lessons() {
       <p class="lead">{t("first-click")}</p>
       <FirstScreen />
       <Ways />
+      {!contents.simulator && (
+        <p class="hint">
+          <Inline text={{ [language.value]: t("course-per-address", { host: location.host }) }} />
+        </p>
+      )}
       <Course />
       <h2>{t("site-for-class")}</h2>
       <div class="inputs">

@@ -6,8 +6,8 @@ import { useEffect, useLayoutEffect } from "preact/hooks";
 
 import { ChallengePage } from "./challenge";
 import type { LessonEntry } from "../shared/contents";
-import { lessons, loadLesson, loadScenes, note, optionsOf } from "./course";
-import type { Answer, Lesson, Prediction, Scenes } from "./course";
+import { lessons, loadLesson, loadScenes, optionsOf } from "./course";
+import type { Answer, Lesson, Scenes } from "./course";
 import { PlayButton, Time } from "../shared/cursor-bar";
 import { useKeys } from "../shared/keys";
 import { say, t } from "../shared/language";
@@ -21,12 +21,15 @@ import {
   prefersReducedMotion,
   scene,
 } from "../shared/playback";
+import { Outcome } from "./outcome";
+import { findEntry, note, questionOf, setBookmark } from "./progress";
+import { isProjector } from "./projector";
 import { Inline, Paragraphs } from "../shared/prose";
 import { isForLearners } from "../shared/sentence";
 import { ShareStep } from "../playground/share";
 import { cursor, moveTo, report, show } from "../shared/state";
 import { stepToMessage } from "../shared/stepping";
-import { StepViews } from "./step-views";
+import { Phases, StepViews } from "./step-views";
 
 /** The number of slider positions. */
 const NOTCHES = 200;
@@ -41,12 +44,27 @@ export function LessonPage({ entry, place }: { entry: LessonEntry; place: string
   }, []);
   const count = lesson.value?.steps.length ?? 0;
   const index = place === "end" ? count : Math.min(Math.max(0, parseInt(place) - 1 || 0), count);
-  const address = (to: number) => `#lesson/${entry.name}/${to >= count ? "end" : to + 1}`;
-  const following = lessons.value[lessons.value.indexOf(entry) + 1];
+  const placeOf = (to: number): string => (to >= count ? "end" : String(to + 1));
+  const address = (to: number): string => `#lesson/${entry.name}/${placeOf(to)}`;
+  const position = lessons.value.findIndex(({ name }) => name === entry.name);
+  const [preceding, following] = [lessons.value[position - 1], lessons.value[position + 1]];
   const [back, next] = [
     index > 0 ? address(index - 1) : "#lessons",
     index < count ? address(index + 1) : following ? `#lesson/${following.name}` : "#lessons",
   ];
+  useLayoutEffect(() => {
+    if (lesson.value) setBookmark(entry.name, placeOf(index));
+  }, [lesson.value, index]);
+  // Presentation remotes send PageDown and PageUp. They cannot operate the list of lessons.
+  useKeys({
+    PageUp: () => {
+      if (index > 0) location.hash = back;
+      else if (lesson.value && preceding) location.hash = `#lesson/${preceding.name}/end`;
+    },
+    PageDown: () => {
+      if (lesson.value && index === count && following) location.hash = next;
+    },
+  });
   const Heading = index === count && lesson.value?.challenge ? "h2" : "h1";
   return (
     <div class="lesson">
@@ -102,18 +120,24 @@ function Step({ entry, lesson, index, back, next }: StepProps) {
   const own = loaded.value?.index === index ? loaded.value : undefined;
   const shown = loaded.value && lesson.steps[loaded.value.index];
   const isAsking = step.prediction !== null && predicted.value === undefined;
-  const answer = own?.scenes.find((scene) => scene.step === index)!.answer;
+  const shownScene = loaded.value?.scenes.find((scene) => scene.step === loaded.value!.index);
+  const answer = own && shownScene!.answer;
+  const question = step.prediction && questionOf(lesson, index + 1, step.prediction.question);
+  const first = question ? (findEntry(question)?.predicted ?? null) : null;
 
   useLayoutEffect(() => {
     let isCurrent = true;
-    [predicted.value, hasEnded.value] = [undefined, false];
+    // A teacher asks every class anew.
+    const isRestored = first !== null && !isProjector.value;
+    predicted.value = isRestored ? first : undefined;
+    hasEnded.value = false;
     isWaiting.value = false;
     loadScenes(entry.source, step.variant).then((scenes) => {
       if (!scenes || !isCurrent) return;
       const { from, to } = scenes.scenes.find((scene) => scene.step === index)!;
       batch(() => {
         scene.value = { from, to, show: step.show, about: step.subject };
-        show(scenes.report, from);
+        show(scenes.report, isRestored ? to : from);
         loaded.value = { ...scenes, index };
         if (!step.prediction) play();
       });
@@ -124,18 +148,33 @@ function Step({ entry, lesson, index, back, next }: StepProps) {
   }, [index]);
   const isOver = own !== undefined && !isAsking && isAtEnd.value;
   useLayoutEffect(() => {
-    if (!isOver) return;
-    hasEnded.value = true;
-    if (step.prediction && predicted.value !== null && predicted.value !== undefined) {
-      note(lesson, index + 1, step.prediction.question, predicted.value, answer!);
-    }
-  }, [isOver]);
+    if (isOver) hasEnded.value = true;
+  }, [isOver, index]);
 
-  const predict = (guess: Answer | null) => {
+  const predict = (guess: Answer | null): void => {
     if (!own || !isAsking) return;
+    note(question!, guess, answer!);
     predicted.value = guess;
     play();
   };
+  const askAgain = (): void => {
+    if (!own) return;
+    isPlaying.value = hasEnded.value = false;
+    predicted.value = undefined;
+    moveTo(scene.value!.from);
+  };
+  /** Like a slide's animation, a step is finished before the next one is shown. */
+  const advance = (): void => {
+    if (!own) return;
+    if (isAsking) predict(null);
+    else if (hasEnded.value) location.hash = next;
+    else moveTo(scene.value!.to);
+  };
+  useKeys({
+    ArrowRight: () => (location.hash = next),
+    ArrowLeft: () => (location.hash = back),
+    PageDown: advance,
+  });
   const stepIn = async () => {
     const link = { ...linkTo({ scenario: own!.scenario }), time: cursor.value };
     location.hash = await encodeLink(link);
@@ -161,11 +200,9 @@ function Step({ entry, lesson, index, back, next }: StepProps) {
                     {label}
                   </button>
                 ))}
-                {isAsking && (
-                  <button class="plain" onClick={() => predict(null)}>
-                    {t("site-just-show-me")}
-                  </button>
-                )}
+                <button class="plain" onClick={() => (isAsking ? predict(null) : askAgain())}>
+                  {t(isAsking ? "site-just-show-me" : "lesson-ask-again")}
+                </button>
               </div>
             </div>
           )}
@@ -177,11 +214,20 @@ function Step({ entry, lesson, index, back, next }: StepProps) {
             prediction={step.prediction}
             answer={answer!}
             predicted={predicted.value ?? null}
+            first={first}
           />
         )}
       </div>
-      <Turning back={back} next={next} isReady={hasEnded.value} onPlay={() => predict(null)} />
+      <nav class="row turning" aria-label={t("site-lesson")}>
+        <a class="button" href={back}>
+          {t("site-back")}
+        </a>
+        <a class={`button next ${hasEnded.value ? "primary" : ""}`} href={next}>
+          {t("lesson-next-step")}
+        </a>
+      </nav>
       <div class="screen fitted" data-step={own && `${entry.name}/${index + 1}`}>
+        {shownScene && <Phases lesson={lesson} changes={shownScene.phases} />}
         {shown && <StepViews key={shown.variant} report={report.value} picture={shown.picture} />}
         {own && !isAsking ? <Transport /> : <p class="before">{own && t("picture-before")}</p>}
       </div>
@@ -195,55 +241,6 @@ function Step({ entry, lesson, index, back, next }: StepProps) {
         </details>
       )}
     </div>
-  );
-}
-
-interface OutcomeProps {
-  prediction: Prediction;
-  answer: Answer;
-  predicted: Answer | null;
-}
-
-function Outcome({ prediction, answer, predicted }: OutcomeProps) {
-  return (
-    <>
-      <p class="answer">
-        <b>{optionsOf(prediction).get(answer)}</b>{" "}
-        {predicted === answer && <span class="right">✓ {t("lesson-as-you-predicted")}</span>}
-        {predicted !== null && predicted !== answer && (
-          <span class="wrong">✕ {t("lesson-not-as-you-predicted")}</span>
-        )}
-      </p>
-      <Paragraphs text={prediction.reason} />
-    </>
-  );
-}
-
-interface TurningProps {
-  back: string;
-  next: string;
-  isReady: boolean;
-  onPlay: () => void;
-}
-
-/** Navigation between steps. Presentation remotes send PageDown and PageUp. */
-function Turning({ back, next, isReady, onPlay }: TurningProps) {
-  const forward = () => (location.hash = next);
-  useKeys({
-    ArrowRight: forward,
-    ArrowLeft: () => (location.hash = back),
-    PageUp: () => (location.hash = back),
-    PageDown: () => (isReady || isPlaying.value ? forward() : (onPlay(), play())),
-  });
-  return (
-    <nav class="row turning" aria-label={t("site-lesson")}>
-      <a class="button" href={back}>
-        {t("site-back")}
-      </a>
-      <a class={`button next ${isReady ? "primary" : ""}`} href={next}>
-        {t("lesson-next-step")}
-      </a>
-    </nav>
   );
 }
 

@@ -65,6 +65,7 @@ export function PuzzleBoard({ puzzle, children }: Props) {
           hands={canMove ? faultHands() : undefined}
           since={puzzle.start}
           hidesLogs
+          hidesViolations
         />
         {puzzle.log && <LogTables report={report.value} of={puzzle.log} />}
       </div>

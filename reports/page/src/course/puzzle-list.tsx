@@ -1,7 +1,7 @@
 // The list of puzzles, with the learner's progress.
 
 import { contents } from "../shared/contents";
-import { score } from "./course";
+import { score } from "./progress";
 import { say, t } from "../shared/language";
 
 export function PuzzleList() {

@@ -2,20 +2,20 @@
 // correct server.
 
 import { useSignal } from "@preact/signals";
-import { useEffect } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo } from "preact/hooks";
 
-import { ask, problem, type Fork, type PuzzleServer } from "../shared/backend";
+import { ask, type PuzzleServer } from "../shared/backend";
 import { contents, type Puzzle } from "../shared/contents";
 import { describe } from "../playground/controls";
-import { note } from "./course";
-import { active, open } from "../playground/forks";
+import { note, questionOf } from "./progress";
+import { active } from "../playground/forks";
 import { say, t } from "../shared/language";
-import { linkErrorOf } from "../shared/link";
 import { LinkField } from "../shared/link-field";
 import { isPlaying, isWaiting } from "../shared/playback";
 import { Inline, Paragraphs } from "../shared/prose";
 import { PuzzleBoard } from "./puzzle-board";
-import { decodeMoves, encodeMoves, type Moves } from "./puzzle-link";
+import { encodeMoves, type Moves } from "./puzzle-link";
+import { PuzzleMoves } from "./puzzle-moves";
 import { seconds } from "../shared/report";
 import { addressOf } from "../playground/share";
 import { cursor, moveTo } from "../shared/state";
@@ -32,55 +32,36 @@ type Result = Solved | { kind: "goal-missed" | "bug-not-needed" };
 
 /** `linked` is the text after `#puzzle/NAME/`: the moves of a shared solution, or nothing. */
 export function PuzzlePage({ puzzle, linked }: { puzzle: Puzzle; linked: string }) {
-  /** The server that is shown, once the first run is open. */
-  const server = useSignal<PuzzleServer | undefined>(undefined);
+  const moves = useMemo(() => new PuzzleMoves(puzzle), []);
+  const { server, isFromLink } = moves;
   const graded = useSignal<{ moves: Moves; result: Result } | undefined>(undefined);
-  /** Moves that build on a link do not count as the learner's own solution. */
-  const isFromLink = useSignal(linked !== "");
 
-  async function replay(moves: Moves, time: number, on: PuzzleServer = "buggy") {
-    const subject = { puzzle: { source: puzzle.source, server: on } };
-    const fork: Fork = { extra_minutes: 0, actions: moves };
-    if (!(await open({ subject, forks: [fork], active: 0, time }))) return false;
-    server.value = on;
-    if (moves.length === 0) {
-      isFromLink.value = false;
-      history.replaceState(null, "", `#puzzle/${puzzle.name}`);
-    }
-    return true;
-  }
-
-  async function check() {
+  async function check(): Promise<void> {
     if (isWaiting.value) return;
     isPlaying.value = false;
-    const { fork } = active.value;
+    const actions = moves.list;
+    const isOwn = !isFromLink.value;
+    const fork = { extra_minutes: 0, actions };
     const result = await ask<Result>({ grade: { puzzle: puzzle.source, fork } });
     if (!result) return;
-    graded.value = { moves: fork.actions, result };
+    graded.value = { moves: actions, result };
     if (result.kind !== "solved") return;
-    if (!isFromLink.value) note(puzzle, "puzzle", puzzle.goal, true, true);
-    moveTo(result.at);
+    if (isOwn) note(questionOf(puzzle, "puzzle", puzzle.goal), true, true);
+    moveTo(result.at + puzzle.aftermath);
   }
 
-  async function begin() {
-    const moves = decodeMoves(linked);
-    if (moves && (await replay(moves, moves.at(-1)![0]))) return check();
-    // Without a problem, the run was cancelled because the learner has left the page.
-    if (moves && !problem.value) return;
-    await replay([], puzzle.start);
-    if (linked) problem.value ||= t(linkErrorOf(linked));
+  async function begin(): Promise<void> {
+    await moves.begin(linked);
+    if (server.value && isFromLink.value) await check();
   }
   useEffect(() => void begin(), []);
+  const fork = server.value && active.value.fork;
+  useLayoutEffect(() => fork && moves.adopt(), [fork]);
 
-  const moves = server.value ? active.value.fork.actions : [];
-  const result = graded.value?.moves === moves ? graded.value.result : undefined;
+  const result = graded.value?.moves === moves.list ? graded.value.result : undefined;
   const solved = result?.kind === "solved" ? result : undefined;
   const number = contents.puzzles.indexOf(puzzle) + 1;
   const next = contents.puzzles[number];
-  const undo = () => {
-    const last = moves.at(-1);
-    if (last) replay(moves.slice(0, -1), last[0] - 1);
-  };
   return (
     <div class="puzzle">
       <div class="puzzle-task">
@@ -94,15 +75,15 @@ export function PuzzlePage({ puzzle, linked }: { puzzle: Puzzle; linked: string 
         {server.value && (
           <>
             <h2>{t(isFromLink.value ? "puzzle-linked-moves" : "puzzle-moves")}</h2>
-            <MoveList moves={moves} />
+            <MoveList moves={moves.list} onRemove={(index) => moves.remove(index)} />
             <div class="row">
               <button class={solved ? "button" : "button primary"} onClick={check}>
                 {t("puzzle-check")}
               </button>
-              <button class="plain" aria-disabled={moves.length === 0} onClick={undo}>
+              <button class="plain" aria-disabled={!moves.canUndo} onClick={() => moves.undo()}>
                 {t("puzzle-undo")}
               </button>
-              <button class="plain" onClick={() => replay([], puzzle.start)}>
+              <button class="plain" onClick={() => moves.startAgain()}>
                 {t("site-start-again")}
               </button>
             </div>
@@ -120,7 +101,7 @@ export function PuzzlePage({ puzzle, linked }: { puzzle: Puzzle; linked: string 
                 {(["buggy", "correct"] as const).map((on) => (
                   <button
                     aria-pressed={server.value === on}
-                    onClick={() => replay(moves, cursor.value, on)}
+                    onClick={() => moves.showOn(on, cursor.value)}
                   >
                     {t(`puzzle-${on}`)}
                   </button>
@@ -133,7 +114,7 @@ export function PuzzlePage({ puzzle, linked }: { puzzle: Puzzle; linked: string 
                 {t(next ? "puzzle-next" : "puzzle-all")}
               </a>
               <h2>{t("puzzle-share")}</h2>
-              <LinkField address={addressOf("puzzle", puzzle.name, encodeMoves(moves))} />
+              <LinkField address={addressOf("puzzle", puzzle.name, encodeMoves(moves.list))} />
             </>
           )}
         </PuzzleBoard>
@@ -142,13 +123,22 @@ export function PuzzlePage({ puzzle, linked }: { puzzle: Puzzle; linked: string 
   );
 }
 
-function MoveList({ moves }: { moves: Moves }) {
+function MoveList({ moves, onRemove }: { moves: Moves; onRemove?: (index: number) => void }) {
   if (moves.length === 0) return <p class="hint">{t("puzzle-no-moves")}</p>;
   return (
     <ol class="puzzle-moves">
-      {moves.map(([at, action]) => (
+      {moves.map(([at, action], index) => (
         <li>
           <time>{seconds(at, 1)}</time> <span>{describe(action)}</span>
+          {onRemove && (
+            <button
+              class="plain"
+              aria-label={t("puzzle-remove", { move: describe(action) })}
+              onClick={() => onRemove(index)}
+            >
+              ✕
+            </button>
+          )}
         </li>
       ))}
     </ol>

@@ -1,13 +1,15 @@
 // The views that a lesson step lists in its `picture`, all showing the state at the cursor.
 
 import { Figure } from "../report/cluster";
-import type { Picture } from "./course";
+import type { Lesson, Picture, StepScene } from "./course";
+import { say, t } from "../shared/language";
 import { Listeners } from "./listeners";
 import { LogTables } from "../report/log-table";
 import { Majorities } from "../report/majorities";
 import { scene } from "../shared/playback";
 import type { Report } from "../shared/report";
 import { Sequence } from "../report/sequence";
+import { cursor } from "../shared/state";
 import { Lag, Work } from "./subject";
 import { Znodes } from "./znodes";
 
@@ -29,6 +31,19 @@ export function StepViews({ report, picture }: StepViewsProps) {
         </div>
       ))}
     </div>
+  );
+}
+
+/** The lesson's phases in order, with the one at the cursor marked. */
+export function Phases({ lesson, changes }: { lesson: Lesson; changes: StepScene["phases"] }) {
+  if (lesson.phases.length === 0) return null;
+  const current = (changes.findLast(({ at }) => at <= cursor.value) ?? changes[0])?.phase;
+  return (
+    <ol class="phases" aria-label={t("lesson-phases")}>
+      {lesson.phases.map(({ text }, index) => (
+        <li aria-current={index === current}>{say(text)}</li>
+      ))}
+    </ol>
   );
 }
 

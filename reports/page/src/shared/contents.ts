@@ -22,6 +22,7 @@ export interface Puzzle {
   goal: Text;
   invariants: Record<string, Text>;
   start: number;
+  aftermath: number;
   log: "quorum" | "partitions" | null;
   hints: Text[];
   explanation: Text;

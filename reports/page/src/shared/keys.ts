@@ -9,7 +9,10 @@ export function useKeys(actions: Record<string, (event: KeyboardEvent) => unknow
   useLayoutEffect(() => {
     const listen = (event: KeyboardEvent) => {
       const target = event.target as HTMLElement;
-      const isTyping = target.matches("input:not([type=checkbox]), select, dialog *");
+      // A presentation remote must work wherever the focus is.
+      const isRemote = event.key === "PageDown" || event.key === "PageUp";
+      const fields = isRemote ? "dialog *" : "input:not([type=checkbox]), select, dialog *";
+      const isTyping = target.matches(fields);
       if (isTyping && event.key === "Escape") target.blur();
       const action = latest.current[event.key];
       if (!action || isTyping || event.ctrlKey || event.metaKey || event.altKey) return;

@@ -4,7 +4,6 @@
 import { render } from "preact";
 
 import { contents } from "../shared/contents";
-import { lessons } from "../course/course";
 import { Embed } from "../course/embed";
 import { explore } from "../report/explore";
 import { rememberLanguage, setLinkedLanguage } from "../shared/language";
@@ -16,7 +15,6 @@ const data = JSON.parse(document.getElementById("data")!.textContent!);
 if (data.recording) explore(decodeReport(data));
 else {
   Object.assign(contents, data.site);
-  lessons.value = contents.lessons;
   const [page, name = "", place = ""] = location.hash.split("/");
   const isEmbedded = page === "#embed";
   if (contents.simulator) loadStaticSite(isEmbedded);

@@ -1,17 +1,20 @@
 // The site shell for lessons, playground, library and what-if. The URL fragment selects the page.
 
-import { signal, useSignal } from "@preact/signals";
+import { useSignal } from "@preact/signals";
 import { useLayoutEffect } from "preact/hooks";
 
 import { cancel, problem, Status } from "../shared/backend";
 import { contents, hasSources } from "../shared/contents";
-import { lessons } from "../course/course";
+import { challengeAttempts, puzzleHistories } from "../course/attempts";
+import { lessons, ownLessons } from "../course/course";
 import { LanguageButton, t } from "../shared/language";
 import { Lessons } from "../course/learn";
 import { LessonPage } from "../course/lesson";
 import { Library } from "../playground/library";
 import { Playground } from "../playground/live";
 import { OwnFiles } from "../playground/own-files";
+import { entries } from "../course/progress";
+import { isProjector, toggleProjector } from "../course/projector";
 import { PuzzlePage } from "../course/puzzle";
 import { Puzzles } from "../course/puzzle-list";
 
@@ -23,14 +26,9 @@ const PAGES = [
   ["files", "lesson-your-cluster"],
 ] as const;
 
-/** Projector mode uses large text and hides everything except the lesson. */
-const isProjector = signal(false);
-
-function toggleProjector(): void {
-  isProjector.value = document.documentElement.classList.toggle("projector");
-  // If fullscreen is unavailable, the large text still applies.
-  if (isProjector.value) document.documentElement.requestFullscreen?.().catch(() => {});
-  else if (document.fullscreenElement) document.exitFullscreen();
+/** Whether browser storage has rejected some of the learner's work. */
+function hasUnsavedWork(): boolean {
+  return [entries, ownLessons, puzzleHistories, challengeAttempts].some((item) => !item.isSaved);
 }
 
 function parse(hash: string): string[] {
@@ -64,6 +62,7 @@ export function Site() {
     page === "puzzle" ? contents.puzzles.find((puzzle) => puzzle.name === name) : undefined;
   const section = page === "puzzle" ? "puzzles" : page;
   const shown = PAGES.find(([id]) => id === section)?.[0] ?? "lessons";
+  const isCourse = shown === "lessons" || shown === "puzzles";
   return (
     <div class="site">
       <header class="top">
@@ -86,6 +85,8 @@ export function Site() {
         <LanguageButton />
       </header>
       <Status />
+      {isCourse && hasUnsavedWork() && <pre role="alert">{t("site-work-not-saved")}</pre>}
+      {page === "lesson" && !entry && <pre role="alert">{t("site-no-such-lesson")}</pre>}
       {!entry && shown === "lessons" && <Lessons key={visit} />}
       {hasSources.value && (
         <>

@@ -1,19 +1,13 @@
 // Loads what `scripts/assemble-site.mjs` leaves out of the static site's page, most urgent first.
 
-import { batch } from "@preact/signals";
-
 import { fetchCompressed, loadSimulator, problem } from "../shared/backend";
 import { contents, hasSources } from "../shared/contents";
-import { lessons } from "../course/course";
 import { t } from "../shared/language";
 import { pictures } from "../playground/library";
 
 async function loadSources(file: string): Promise<void> {
   Object.assign(contents, await (await fetchCompressed(file)).json());
-  batch(() => {
-    lessons.value = contents.lessons;
-    hasSources.value = true;
-  });
+  hasSources.value = true;
 }
 
 export async function loadStaticSite(isEmbedded: boolean): Promise<void> {

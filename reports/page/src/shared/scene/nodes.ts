@@ -9,6 +9,7 @@ import {
   findEntry,
   intersection,
   leaderOf,
+  lostRecords,
   lostEntries,
   spanAt,
 } from "../log-contents";
@@ -69,7 +70,7 @@ export interface Node {
   /** A second line of text, for a problem or other detail. */
   note?: string;
   isNoteAlarming?: boolean;
-  timer?: { left: number; text: string; isAlarming: boolean };
+  timer?: { left: number; text: string; shortText: string; isAlarming: boolean };
   count?: { text: string; part: number; whole: number; isEnough: boolean };
   logs: Log[];
   /** If true, the node is labelled only with its name. */
@@ -108,7 +109,13 @@ export function shownPartitions(recording: Recording): Partition[] {
   const own = recording.partitions.filter((partition) => !partition.is_internal);
   return own.length <= LOGS_MAX
     ? own
-    : [own.find((partition) => partition.losses.length > 0) ?? own[0]!];
+    : [own.find((partition) => partition.lost.length > 0) ?? own[0]!];
+}
+
+/** Says which leader the cluster metadata has, even if that broker is down. */
+export function listedLeaderOf({ brokers }: Recording, { state }: Partition, time: number): string {
+  const leader = brokers.find(({ id }) => id === valueAt(state, time)?.leader);
+  return t("picture-listed-leader", { broker: leader?.name ?? t("cluster-none") });
 }
 
 export function nodesAt(report: Report, time: number, attention: Attention): Node[] {
@@ -373,6 +380,7 @@ function replicaOn(partition: Partition, broker: number, time: number): Replica 
 function membershipOf(id: number, index: number, partition: Partition, time: number) {
   const state = valueAt(partition.state, time);
   if (!state || !replicaOn(partition, index, time)) return undefined;
+  if (state.leader === id) return { text: t("picture-listed-as-leader"), isOut: false };
   if (state.isr.includes(id)) return { text: t("picture-in-isr"), isOut: false };
   return {
     text: t(state.elr?.includes(id) ? "picture-eligible-lead" : "picture-not-in-isr"),
@@ -414,8 +422,7 @@ function replicaLog(partition: Partition, broker: number, shown: Partition[], mo
     columnAt(column, sample),
   ) as [number, number];
   const entries = entriesAt(recording, replica, time);
-  const isLost = (offset: number) =>
-    partition.losses.some((loss) => loss.at <= time && loss.from <= offset && offset < loss.to);
+  const isLost = (offset: number) => spanAt(lostRecords(partition, time), offset) !== undefined;
   const cell = (offset: number): Cell => {
     if (offset >= end) return isLost(offset) ? "lost" : undefined;
     const { branch = null, epoch = null } = spanAt(entries, offset) ?? {};
@@ -478,7 +485,7 @@ function lastProgress({ done }: Client, { samples }: Recording, sample: number):
 function clientNode(client: Client, report: Report, { time, sample }: Moment): Node {
   const state = valueAt(client.state, time) ?? "running";
   const progressedAt = lastProgress(client, report.recording, sample);
-  const since = stoppedSince(report, client.operation, time);
+  const since = stoppedSince(report, client.name, time);
   const isConsumer = /^(consume|read|watch)/.test(client.operation);
   const done = grouped(columnAt(client.done, sample));
   const duplicated = columnAt(client.duplicated, sample);
@@ -543,6 +550,7 @@ function timerOf(name: string, stateOf: (name: string, time: number) => string, 
       left,
       isAlarming,
       text: t(isOverdue ? "picture-lag-exceeded" : TIMERS[kind], { time: seconds(remaining, 1) }),
+      shortText: t("picture-time-left", { time: seconds(remaining, 1) }),
     };
   });
   return timers.sort((a, b) => a.left - b.left)[0];
