@@ -31,6 +31,9 @@ pub struct TimelineEntry {
     pub partition: Option<String>,
     /// Whether a node reports an error, or a timeout that has expired.
     pub is_error: bool,
+    /// Whether a node removes entries from its log. The HTML report lists this with the key events,
+    /// although a truncation is an effect of an outage and never explains one.
+    pub is_truncation: bool,
     /// The other node that the event is about, such as the owner of an expired session.
     pub peer: Option<String>,
     /// The target nodes of a scenario step.
@@ -52,6 +55,7 @@ impl TimelineEntry {
             rule: None,
             partition: None,
             is_error: false,
+            is_truncation: false,
             peer: None,
             targets: Vec::new(),
             logger: None,

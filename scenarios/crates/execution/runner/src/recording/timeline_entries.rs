@@ -3,6 +3,7 @@
 use broker::event::BrokerEvent;
 use history::NodeEvent;
 use kraft::controller::ControllerEvent;
+use kraft::raft::RaftEvent;
 use locales::message;
 use machine::{CloseReason, Event, Instant};
 use report::timeline::{TimelineEntry, TimelineKind};
@@ -24,6 +25,7 @@ pub(crate) fn of_event(
     let mut entry = TimelineEntry {
         rule: event.rule(),
         is_error: event.is_error(),
+        is_truncation: is_truncation(event),
         peer: peer_of(node, event, deployment).map(|peer| world.name_of(peer).to_owned()),
         partition: event.partition().map(ToString::to_string),
         logger: Some(event.component().logger()),
@@ -45,6 +47,17 @@ pub(crate) fn of_event(
         }
     }
     entry
+}
+
+fn is_truncation(event: &NodeEvent) -> bool {
+    match event {
+        NodeEvent::Broker(BrokerEvent::Truncated { from, to, .. }) => to < from,
+        NodeEvent::Broker(
+            BrokerEvent::TruncatedAtGap(_) | BrokerEvent::Raft(RaftEvent::Truncated { .. }),
+        )
+        | NodeEvent::ZooKeeper(QuorumPeerEvent::Truncated { .. }) => true,
+        _ => false,
+    }
 }
 
 fn peer_of(node: NodeId, event: &NodeEvent, deployment: &Deployment) -> Option<NodeId> {
