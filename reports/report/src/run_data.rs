@@ -1,7 +1,7 @@
 //! Accessors for the timeline and the HTML report data of a [`Run`]. They are functions rather than
 //! methods, to keep them out of the public API of the `rehearsal` crate.
 
-use locales::Phrase;
+use locales::{Message, Phrase};
 
 use crate::metrics::Metrics;
 use crate::recording::Recording;
@@ -57,4 +57,9 @@ pub fn mitigated_runs_mut(run: &mut Run) -> &mut Vec<(String, Run)> {
 /// The localisable description of an outage symptom, for the timeline.
 pub fn symptom_phrase(symptom: crate::outage::Symptom) -> Phrase {
     symptom.phrase()
+}
+
+/// The localisable wording of a condition.
+pub fn condition_message(condition: &crate::condition::Condition) -> Message {
+    condition.message()
 }

@@ -3,6 +3,8 @@
 
 use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
+use locales::{Message, message};
+
 use crate::time::Micros;
 
 const COLUMNS_MIN: usize = 40;
@@ -198,15 +200,25 @@ pub fn format_long_time(seconds: u64) -> String {
 
 /// Formats a list of names, truncating a long one after `max` names: `a, b and 7 more`.
 pub fn first_names<T: AsRef<str>>(names: &[T], max: usize) -> String {
+    listed_names(names, max).to_string()
+}
+
+/// [`first_names`] as a message that can be translated.
+pub fn listed_names<T: AsRef<str>>(names: &[T], max: usize) -> Message {
     let names: Vec<&str> = names.iter().map(AsRef::as_ref).collect();
     match &names[..] {
-        [] => String::new(),
-        [only] => (*only).to_owned(),
+        [] => Message::default(),
+        [only] => Message::verbatim(only),
         // A single further name is listed, rather than counted as `and 1 more`.
-        _ if names.len() > max + 1 => {
-            format!("{} and {} more", names[..max].join(", "), names.len() - max)
+        _ if names.len() > max + 1 => message!(
+            "names-and-more",
+            "{first} and {more} more",
+            first = names[..max].join(", "),
+            more = names.len() - max
+        ),
+        [others @ .., last] => {
+            message!("names-and-last", "{first} and {last}", first = others.join(", "))
         }
-        [others @ .., last] => format!("{} and {last}", others.join(", ")),
     }
 }
 

@@ -5,6 +5,7 @@ mod wording;
 
 use std::time::Duration;
 
+use locales::Phrase;
 use serde::Serialize;
 
 use crate::origin::Origin;
@@ -395,7 +396,7 @@ pub enum Condition {
     /// No candidate can win an election.
     ElectionBlocked {
         /// Why none can.
-        reason: &'static str,
+        reason: Phrase,
     },
     /// Nodes disagree about who votes.
     VoterListsDiffer {
@@ -616,10 +617,6 @@ impl Phase {
 }
 
 impl AbsentNode {
-    fn described(&self) -> (&str, String) {
-        (&self.node, self.state.to_string())
-    }
-
     fn has_fault(&self) -> bool {
         use Absence::*;
         !matches!(self.state, Starting | Unregistered | Stopping | CatchingUp)

@@ -139,7 +139,7 @@ impl Question<'_> {
     fn why_no_winner(&self, running: &[NodeId]) -> Option<Chain> {
         let raft = &self.history().raft;
         if let Some(reason) = raft.election_blocker(&|node| running.contains(&node)) {
-            return Some(vec![Condition::ElectionBlocked { reason: reason.english() }]);
+            return Some(vec![Condition::ElectionBlocked { reason }]);
         }
         let candidate = running.iter().find(|node| {
             let role = raft.replica(**node).and_then(|replica| replica.state);
