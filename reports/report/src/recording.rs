@@ -37,6 +37,8 @@ pub struct Recording {
     pub controller: Track<Option<i32>>,
     /// All partitions that ever existed.
     pub partitions: Vec<Partition>,
+    /// The records of user topics that are lost so far: what the run would report if it ended.
+    pub lost: Column,
     pub clients: Vec<Client>,
     /// The processes of the application under test.
     pub instances: Vec<Instance>,
@@ -219,7 +221,14 @@ pub struct Partition {
     /// The running broker that is the leader according to both ZooKeeper and its own state.
     pub served_by: Track<Option<i32>>,
     pub replicas: Vec<Replica>,
+    /// In order of time.
+    #[serde(skip)]
     pub losses: Vec<Loss>,
+    /// The number of records in `losses` so far, and how many of them a later leader had again.
+    pub lost: Column,
+    pub came_back: Column,
+    /// The entries that are lost and have not come back.
+    pub missing: Track<Vec<LogSpan>>,
     /// The values of a limited number of log entries, if traffic was recorded.
     pub values: Vec<SpanValue>,
 }
@@ -256,16 +265,21 @@ pub struct Replica {
     pub acknowledged: Column,
 }
 
-/// Acknowledged records `from..to` that a new leader does not have.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
+/// Acknowledged records of one leader epoch, within `from..to`, that a later leader does not have.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loss {
+    /// When the first of them was lost, and when the last was.
     pub at: u64,
+    pub until: u64,
     pub from: i64,
     pub to: i64,
     pub records: u64,
-    /// The loss rule that allows the loss; `None` if the loss is a violation.
-    pub allowed_by: Option<String>,
+    /// The loss rule that matches the loss; `None` if there is none.
+    pub cause: Option<&'static str>,
+    /// The built-in clients that received an acknowledgement.
+    pub producers: Vec<String>,
+    /// When they received the first one and the last one.
+    pub acknowledged: Option<(u64, u64)>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -422,8 +436,8 @@ impl Events {
             events.at.push(line.at);
             events.kinds.push(match line.kind {
                 TimelineKind::Fault | TimelineKind::IdleStep => '!',
-                TimelineKind::Event => '.',
-                TimelineKind::KeyEvent => '*',
+                TimelineKind::Event if !line.is_truncation => '.',
+                TimelineKind::Event | TimelineKind::KeyEvent => '*',
                 TimelineKind::Outage => '~',
                 TimelineKind::Violation => 'x',
             });
@@ -533,6 +547,11 @@ impl Column {
     /// The index of the first sample with a non-zero value.
     pub fn first_change(&self) -> Option<usize> {
         self.0.first().map(|(sample, _)| *sample)
+    }
+
+    /// The time of each change, and the new value. `samples` is [`Recording::samples`].
+    pub fn changes(&self, samples: &[u64]) -> impl Iterator<Item = (u64, i64)> {
+        self.0.iter().map(|(sample, value)| (samples[*sample], *value))
     }
 
     /// The latest value, or 0 if none was set.

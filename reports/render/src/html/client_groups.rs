@@ -1,8 +1,13 @@
 //! Groups clients by impact when there are too many to list. The client table and the timeline show
 //! the same groups, with clients that never recovered first.
 
+use std::cmp::Reverse;
+
+use locales::{Message, message};
+use report::incident::IncidentKind;
 use report::recording::Recording;
-use report::run::{Outage, Run};
+use report::run::Run;
+use report::time::Micros;
 
 /// The maximum number of clients that are listed individually, each with its own row and lane.
 const CLIENTS_MAX: usize = 8;
@@ -19,12 +24,30 @@ pub enum ClientImpact {
     None,
 }
 
-/// A client, or a ZooKeeper client's session.
+/// A client, a ZooKeeper client's session, or a consumer's offset commits.
 pub struct ClientRow<'r> {
     /// `produce(p1)`
-    pub operation: &'r str,
+    pub operation: String,
     pub topic: Option<&'r str>,
-    pub outages: Vec<&'r Outage>,
+    pub outages: Vec<ClientOutage>,
+}
+
+/// A period in which an operation was unavailable. Times are in µs.
+#[derive(Clone, Copy)]
+pub struct ClientOutage {
+    pub from: u64,
+    pub to: u64,
+    /// Whether `to` is only the end of the run.
+    pub is_lasting: bool,
+    pub is_expected: bool,
+    /// Whether it fails the run.
+    pub is_rejected: bool,
+}
+
+impl ClientOutage {
+    pub fn length(&self) -> u64 {
+        self.to - self.from
+    }
 }
 
 pub struct ClientGroup<'g, 'r> {
@@ -36,7 +59,7 @@ impl ClientRow<'_> {
     pub fn impact(&self) -> ClientImpact {
         if self.outages.is_empty() {
             ClientImpact::None
-        } else if self.outages.iter().any(|outage| outage.to.is_none()) {
+        } else if self.outages.iter().any(|outage| outage.is_lasting) {
             ClientImpact::Lasting
         } else {
             ClientImpact::Temporary
@@ -46,20 +69,35 @@ impl ClientRow<'_> {
 
 /// Returns one row per client. If there are many, they are sorted by impact.
 pub fn rows<'r>(run: &'r Run, recording: &'r Recording) -> Vec<ClientRow<'r>> {
+    let impact = &run.impact;
     let mut rows = Vec::new();
     for client in &recording.clients {
         let topic = client.topic.as_deref();
-        rows.push(ClientRow { operation: &client.operation, topic, outages: Vec::new() });
+        rows.push(ClientRow { operation: client.operation.clone(), topic, outages: Vec::new() });
     }
-    for outage in &run.impact.outages {
-        let operation = outage.operation.as_str();
+    for (operation, incident) in impact.unavailable_operations() {
+        let (topic, is_rejected) = if incident.kind == IncidentKind::CommitOutage {
+            let commits = &impact.commit_outages[incident.index];
+            let member = recording.clients.iter().find(|client| client.name == commits.member);
+            (member.and_then(|client| client.topic.as_deref()), commits.is_rejected)
+        } else {
+            (incident.subject.topic(), impact.outages[incident.index].is_rejected)
+        };
+        let outage = ClientOutage {
+            from: incident.period.from.micros(),
+            to: incident.period.to.map_or(recording.end, Micros::micros),
+            is_lasting: incident.period.to.is_none(),
+            is_expected: incident.is_expected,
+            is_rejected,
+        };
         match rows.iter_mut().find(|row| row.operation == operation) {
             Some(row) => row.outages.push(outage),
-            None => rows.push(ClientRow { operation, topic: None, outages: vec![outage] }),
+            None => rows.push(ClientRow { operation, topic, outages: vec![outage] }),
         }
     }
     if rows.len() > CLIENTS_MAX {
-        rows.sort_by_key(ClientRow::impact);
+        let unavailable = |row: &ClientRow<'_>| row.outages.iter().map(ClientOutage::length).sum();
+        rows.sort_by_cached_key(|row| (row.impact(), Reverse::<u64>(unavailable(row))));
     }
     rows
 }
@@ -104,15 +142,19 @@ fn topics<'g, 'r: 'g>(rows: impl IntoIterator<Item = &'g ClientRow<'r>>) -> Vec<
 }
 
 impl<'r> ClientGroup<'_, 'r> {
-    pub fn outages(&self) -> impl Iterator<Item = &'r Outage> {
+    pub fn outages(&self) -> impl Iterator<Item = ClientOutage> {
         self.members.iter().flat_map(|row| row.outages.iter().copied())
     }
 
-    /// The name of the group's timeline lane: `orders +34`.
-    pub fn short_name(&self) -> String {
-        match self.topics()[..] {
-            [only] => only.to_owned(),
-            ref several => format!("{} +{}", several[0], several.len() - 1),
+    /// The name of the group's timeline lane. Only clients that never recover are named by their
+    /// topics, because the clients of one topic can be in every group.
+    pub fn short_name(&self) -> Message {
+        let count = self.members.len();
+        match (self.impact, &self.topics()[..]) {
+            (ClientImpact::None, _) => message!("lane-unaffected", "{count} without outage"),
+            (ClientImpact::Temporary, _) => message!("lane-recovered", "{count} recovered"),
+            (ClientImpact::Lasting, [only]) => Message::verbatim(only),
+            (ClientImpact::Lasting, _) => message!("lane-unavailable", "{count} unavailable"),
         }
     }
 

@@ -1,7 +1,7 @@
 //! The header of a report: the verdict, the headline and the findings.
 
 use report::known::UNEXPLAINED;
-use report::run::Outage;
+use report::run::{Outage, Verdict};
 use report::style::format_seconds;
 use report::time::Micros;
 
@@ -10,12 +10,22 @@ use super::{HtmlReport, escape, findings, glossary, with_code, word};
 /// The maximum number of violations shown in the summary.
 const VIOLATIONS_MAX: usize = 4;
 
+/// What a run shows for the analysis that embeds it. The run's own verdict would mislead there,
+/// because its generated scenario expects every outage.
+pub struct Caption {
+    /// The report shows the worse of this verdict and the run's.
+    pub verdict: Verdict,
+    /// The result in the words of the analysis, such as `DOWN`.
+    pub result: String,
+    pub subject: String,
+    pub headline: String,
+    /// Sentences on how the run relates to the analysis.
+    pub notes: Vec<String>,
+}
+
 impl HtmlReport<'_> {
-    pub(super) fn verdict(&mut self) {
+    fn own_caption(&self, headline: String) -> Caption {
         let run = self.run;
-        let findings = findings::findings(self.run);
-        let word = word(run.verdict);
-        let name = escape(&run.title());
         // A bare "Passed" would be confusing above a headline about an outage.
         let (has_loss, has_known) =
             (run.impact.lost_or_never_stored() > 0, !run.accepted.is_empty());
@@ -28,13 +38,33 @@ impl HtmlReport<'_> {
             Some(_) => ": the outage violates no invariant",
             None => "",
         };
+        Caption {
+            verdict: run.verdict,
+            result: format!("{}{meaning}", word(run.verdict)),
+            subject: run.title(),
+            headline,
+            notes: Vec::new(),
+        }
+    }
 
+    pub(super) fn verdict(&mut self) {
+        let run = self.run;
+        let findings = findings::findings(run);
+        let own = self.own_caption(findings.headline);
+        let caption = self.caption.unwrap_or(&own);
         self.html.push_str(&format!(
-            "<header><p class=\"verdict {word}\"><b>{word}{meaning}</b> <span>{name}</span> \
+            "<header><p class=\"verdict {}\"><b>{}</b> <span>{}</span> \
              <span>simulated with seed {}</span></p><h1>{}</h1><dl>",
+            word(caption.verdict.max(run.verdict)),
+            escape(&caption.result),
+            escape(&caption.subject),
             run.seed,
-            escape(&findings.headline)
+            escape(&caption.headline)
         ));
+        if !caption.notes.is_empty() {
+            let notes = escape(&caption.notes.join(" "));
+            self.html.push_str(&format!("<dt>This run</dt><dd>{notes}</dd>"));
+        }
         self.failures();
         self.known_issues();
         for fields in findings.fields.chunk_by(|field, other| field.0 == other.0) {

@@ -1,17 +1,23 @@
 //! The timeline lanes, which show the state of each node, client and partition as horizontal bars.
 //! The static SVG and the interactive report render the same lanes.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
 use locales::{Message, Phrase, message, phrase};
+use report::incident::IncidentKind;
 use report::recording::{
     Broker, BrokerState, ClientState, Ensemble, Instance, Partition, Recording, Server,
     ServerState, Step, StepKind,
 };
-use report::run::{Outage, Run};
-use report::style::format_length;
+use report::run::Run;
+use report::style::{format_length, group_digits};
 use report::time::Micros;
 use serde::{Serialize, Serializer};
 
-use super::client_groups::{self, ClientGroup, ClientImpact, ClientRow};
+use super::client_groups::{self, ClientGroup, ClientImpact, ClientOutage, ClientRow};
+use super::incidents::ShownIncident;
+use super::losses;
 
 /// The maximum number of lanes for overlapping steps.
 const STEP_LANES_MAX: usize = 6;
@@ -19,11 +25,14 @@ const STEP_LANES_MAX: usize = 6;
 /// how many internal partitions are shown.
 const PARTITIONS_MAX: usize = 12;
 const INTERNAL_PARTITIONS_MAX: usize = 2;
+/// The number of lanes for losses, and for other incidents, after which they are folded.
+const UNFOLDED_MAX: usize = 4;
 
 const STEPS: Phrase = phrase!("lane-steps", "Steps");
 const APPLICATION: Phrase = phrase!("lane-application", "Application");
 const GUESTS: Phrase = phrase!("lane-guests", "Guests");
 const CLIENTS: Phrase = phrase!("lane-clients", "Clients");
+const INCIDENTS: Phrase = phrase!("lane-incidents", "Incidents");
 const CONTROLLERS: Phrase = phrase!("lane-controllers", "Controllers");
 const ZOOKEEPER: Phrase = phrase!("lane-zookeeper", "ZooKeeper");
 const BROKERS: Phrase = phrase!("lane-brokers", "Brokers");
@@ -49,7 +58,7 @@ pub struct Lane {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "typescript", ts(optional))]
     pub operation: Option<String>,
-    /// Whether the lane is hidden by default because its group's lane represents it.
+    /// Whether the lane is hidden by default, because others represent it or show worse harm.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[cfg_attr(feature = "typescript", ts(as = "Option<_>", optional))]
     pub is_folded: bool,
@@ -68,6 +77,10 @@ pub struct Bar {
     /// A short label.
     #[cfg_attr(feature = "typescript", ts(type = "Localizable"))]
     pub text: Message,
+    /// What matters most in the label: the name of a leader, or the length of an outage.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "typescript", ts(optional))]
+    pub gist: Option<String>,
     /// The index of the broker that determines the bar's colour.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "typescript", ts(optional))]
@@ -79,7 +92,7 @@ pub struct Bar {
 
 impl Bar {
     fn new(from: u64, to: u64, look: Look, text: Message) -> Self {
-        Self { from, to, look, text, broker: None, height: None }
+        Self { from, to, look, text, gist: None, broker: None, height: None }
     }
 }
 
@@ -90,6 +103,7 @@ pub enum Look {
     Repair,
     Command,
     Failure,
+    Incident,
     Works,
     Expected,
     Unexpected,
@@ -112,6 +126,7 @@ impl Look {
             Self::Repair => "repair",
             Self::Command => "command",
             Self::Failure => "failure",
+            Self::Incident => "incident",
             Self::Works => "works",
             Self::Expected => "expected",
             Self::Unexpected => "unexpected",
@@ -135,7 +150,7 @@ impl Serialize for Look {
     }
 }
 
-pub fn lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
+pub fn lanes(run: &Run, recording: &Recording, incidents: &[ShownIncident]) -> Vec<Lane> {
     let mut lanes = steps(recording);
     for node in &recording.instances {
         lanes.push(lane(APPLICATION, &node.name, instance(node, recording.end)));
@@ -144,6 +159,7 @@ pub fn lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
         lanes.push(lane(GUESTS, &node.name, instance(node, recording.end)));
     }
     lanes.extend(clients(run, recording));
+    lanes.extend(other_incidents(incidents, recording.end));
 
     let several = recording.ensembles.iter().filter(|ensemble| !ensemble.is_kraft).count() > 1;
     for (index, ensemble) in recording.ensembles.iter().enumerate() {
@@ -162,26 +178,8 @@ pub fn lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
         recording.brokers.iter().map(|node| lane(BROKERS, &node.name, broker(node, recording))),
     );
 
-    let mut partitions: Vec<_> = recording.partitions.iter().collect();
-    // In KRaft mode, the replicas left behind by a deleted topic have no state to show.
-    partitions.retain(|partition| !recording.is_kraft || partition.state.last().is_some());
-    let count = partitions.len();
-    if count > PARTITIONS_MAX {
-        partitions.sort_by_cached_key(|partition| importance(partition, recording.end));
-        let important = partitions
-            .iter()
-            .filter(|partition| !partition.is_internal || !partition.losses.is_empty());
-        partitions.truncate(PARTITIONS_MAX.min(important.count() + INTERNAL_PARTITIONS_MAX));
-    }
-
-    let more = count - partitions.len();
-    lanes.extend(partitions.into_iter().map(|shown| partition(shown, recording)));
-    if more > 0 {
-        let name = message!("and-more", "and {more} more");
-        lanes.push(Lane { name, ..lane(PARTITIONS, "", Vec::new()) });
-    }
-
-    lanes.extend(lost_records(recording));
+    lanes.extend(partitions(run, recording));
+    lanes.extend(lost_records(run, recording));
     lanes.extend(violations(run));
     lanes
 }
@@ -189,8 +187,8 @@ pub fn lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
 /// The lanes for outages and lost records. Violations are omitted, because a scenario's
 /// expectations do not apply to a changed run.
 pub fn impact_lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
-    let clients = clients(run, recording).into_iter().filter(|lane| !lane.is_folded);
-    let mut lanes = Vec::from_iter(clients.chain(lost_records(recording)));
+    let mut lanes = [clients(run, recording), lost_records(run, recording)].concat();
+    lanes.retain(|lane| !lane.is_folded);
     for lane in &mut lanes {
         lane.bars.retain(|bar| bar.look != Look::Expected);
         for bar in &mut lane.bars {
@@ -202,19 +200,107 @@ pub fn impact_lanes(run: &Run, recording: &Recording) -> Vec<Lane> {
     lanes
 }
 
-fn lost_records(recording: &Recording) -> Option<Lane> {
-    let mut marks = Vec::new();
-    for partition in &recording.partitions {
-        for loss in &partition.losses {
-            marks.push(Bar::new(
-                loss.at,
-                loss.at,
-                Look::Failure,
-                Message::verbatim(&partition.name),
-            ));
+/// One lane for each partition that lost records, and one for each topic that lost others. The
+/// largest loss comes first.
+fn lost_records(run: &Run, recording: &Recording) -> Vec<Lane> {
+    let bar = |from, to, records| {
+        let count = group_digits(records);
+        Bar::new(from, to, Look::Failure, message!("bar-lost", "{count} lost"))
+    };
+    let mut lanes = Vec::new();
+    for Partition { name, is_internal, losses, .. } in &recording.partitions {
+        let records: u64 = losses.iter().map(|loss| loss.records).sum();
+        let bars = losses.iter().map(|loss| bar(loss.at, loss.until, loss.records));
+        if records > 0 {
+            lanes.push((*is_internal, Reverse(records), lane(LOST_RECORDS, name, bars.collect())));
         }
     }
-    lane_of_marks(LOST_RECORDS, marks)
+
+    let of_users = || recording.partitions.iter().filter(|partition| !partition.is_internal);
+    for (topic, records, _) in losses::without_offsets(run, recording) {
+        // Such a loss shows when the total exceeds what the partitions have lost.
+        let first = recording.lost.changes(&recording.samples).find(|(at, total)| {
+            *total > of_users().map(|it| it.lost.at(&recording.samples, *at)).sum()
+        });
+        let at = first.map_or(recording.end, |(at, _)| at);
+        lanes.push((
+            false,
+            Reverse(records),
+            lane(LOST_RECORDS, topic, vec![bar(at, at, records)]),
+        ));
+    }
+    lanes.sort_by_key(|(is_internal, records, _)| (*is_internal, *records));
+    fold(lanes.into_iter().map(|(.., lane)| lane).collect())
+}
+
+/// The lanes for the incidents that no client's, quorum's or partition's lane shows.
+fn other_incidents(incidents: &[ShownIncident], end: u64) -> Vec<Lane> {
+    use IncidentKind::{CommitOutage, Outage, Partition, QuorumOutage, SharedLock};
+    let mut lanes: Vec<Lane> = Vec::new();
+    for ShownIncident { kind, label, subject, from, to, .. } in incidents {
+        if matches!(kind, Outage | CommitOutage | QuorumOutage | Partition) {
+            continue;
+        }
+        let look = if *kind == SharedLock { Look::Failure } else { Look::Incident };
+        let bar = Bar::new(*from, to.unwrap_or(end), look, label.clone());
+        match lanes.iter_mut().find(|lane| lane.name == Message::verbatim(subject)) {
+            Some(lane) => lane.bars.push(bar),
+            None => lanes.push(lane(INCIDENTS, subject, vec![bar])),
+        }
+    }
+    for lane in &mut lanes {
+        lane.bars.sort_by_key(|bar| bar.from);
+    }
+    fold(lanes)
+}
+
+/// Folds all but the first few lanes of a group, and adds one that stands for the folded ones.
+fn fold(mut lanes: Vec<Lane>) -> Vec<Lane> {
+    if lanes.len() <= UNFOLDED_MAX + 1 {
+        return lanes;
+    }
+    let mut bars = Vec::new();
+    for lane in &mut lanes[UNFOLDED_MAX..] {
+        lane.is_folded = true;
+        bars.extend(lane.bars.iter().map(|bar| Bar { text: Message::default(), ..bar.clone() }));
+    }
+    let name = and_more(lanes.len() - UNFOLDED_MAX);
+    lanes.insert(UNFOLDED_MAX, Lane { name, bars, ..lanes[0].clone() });
+    lanes
+}
+
+fn and_more(more: usize) -> Message {
+    message!("and-more", "and {more} more")
+}
+
+/// The lanes of the partitions. If there are many, the most harmed come first, and any other that
+/// had an incident is folded.
+fn partitions(run: &Run, recording: &Recording) -> Vec<Lane> {
+    let mut unavailable: BTreeMap<&str, u64> = BTreeMap::new();
+    for outage in &run.impact.partitions {
+        let length = outage.period().length(run.end()).micros();
+        *unavailable.entry(&outage.partition).or_default() += length;
+    }
+    let unavailable = |partition: &Partition| unavailable.get(&*partition.name).copied();
+
+    let mut shown: Vec<_> = recording.partitions.iter().collect();
+    // In KRaft mode, the replicas left behind by a deleted topic have no state to show.
+    shown.retain(|partition| !recording.is_kraft || partition.state.last().is_some());
+    let mut others = Vec::new();
+    if shown.len() > PARTITIONS_MAX {
+        shown.sort_by_cached_key(|it| importance(it, unavailable(it), recording.end));
+        let important =
+            shown.iter().filter(|partition| !partition.is_internal || !partition.losses.is_empty());
+        others = shown.split_off(PARTITIONS_MAX.min(important.count() + INTERNAL_PARTITIONS_MAX));
+    }
+
+    let mut lanes = Vec::from_iter(shown.into_iter().map(|it| partition(it, recording)));
+    if !others.is_empty() {
+        lanes.push(Lane { name: and_more(others.len()), ..lane(PARTITIONS, "", Vec::new()) });
+    }
+    others.retain(|partition| unavailable(partition).is_some() || !partition.losses.is_empty());
+    lanes.extend(others.into_iter().map(|it| Lane { is_folded: true, ..partition(it, recording) }));
+    lanes
 }
 
 fn violations(run: &Run) -> Option<Lane> {
@@ -228,15 +314,8 @@ fn violations(run: &Run) -> Option<Lane> {
             Message::verbatim(violation.invariant.as_str()),
         ));
     }
-    lane_of_marks(VIOLATIONS, marks)
-}
-
-fn lane_of_marks(group: Phrase, mut marks: Vec<Bar>) -> Option<Lane> {
-    if marks.is_empty() {
-        return None;
-    }
     marks.sort_by_key(|mark| mark.from);
-    Some(lane(group, "", marks))
+    (!marks.is_empty()).then(|| lane(VIOLATIONS, "", marks))
 }
 
 fn lane(group: Phrase, name: &str, bars: Vec<Bar>) -> Lane {
@@ -245,8 +324,9 @@ fn lane(group: Phrase, name: &str, bars: Vec<Bar>) -> Lane {
 }
 
 /// The sort key for partitions: first those that lost records, then user partitions, then those
-/// that are unavailable at the end, then by the number of leader changes and of state changes.
-fn importance(partition: &Partition, end: u64) -> impl Ord + use<> {
+/// that are unavailable at the end, then by the time for which they were `unavailable`, and then by
+/// the number of leader changes and of state changes.
+fn importance(partition: &Partition, unavailable: Option<u64>, end: u64) -> impl Ord + use<> {
     let state = partition.state.last().and_then(Option::as_ref);
     let works = state.is_none_or(|state| {
         partition.served_by.last() == Some(&Some(state.leader))
@@ -254,7 +334,7 @@ fn importance(partition: &Partition, end: u64) -> impl Ord + use<> {
     });
     let changes =
         (partition.served_by.intervals(end).count(), partition.state.intervals(end).count());
-    (partition.losses.is_empty(), partition.is_internal, works, std::cmp::Reverse(changes))
+    (partition.losses.is_empty(), partition.is_internal, works, Reverse((unavailable, changes)))
 }
 
 /// The lanes for scenario steps. A fault's bar extends until the fault is healed, and overlapping
@@ -323,9 +403,9 @@ fn clients(run: &Run, recording: &Recording) -> Vec<Lane> {
     for row in &rows {
         let name = match row.topic {
             Some(topic) if names_topics => format!("{topic}: {}", row.operation),
-            _ => row.operation.to_owned(),
+            _ => row.operation.clone(),
         };
-        let operation = Some(row.operation.to_owned());
+        let operation = Some(row.operation.clone());
         let is_folded = !groups.is_empty();
         lanes.push(Lane { operation, is_folded, ..lane(CLIENTS, &name, client(row, recording)) });
     }
@@ -343,16 +423,15 @@ fn works(row: &ClientRow<'_>, recording: &Recording) -> Option<Bar> {
     ))
 }
 
-fn stopped(outage: &Outage, recording: &Recording) -> Bar {
-    let from = outage.from.micros();
-    let to = outage.to.map_or(recording.end, Micros::micros);
+fn stopped(outage: ClientOutage) -> Bar {
     let look = if outage.is_rejected { Look::Unexpected } else { Look::Stopped };
-    let length = format_length(to - from);
-    let text = match outage.to {
-        Some(_) => message!("bar-outage", "outage {length}"),
-        None => lasting_outage(&length),
+    let length = format_length(outage.length());
+    let text = if outage.is_lasting {
+        lasting_outage(&length)
+    } else {
+        message!("bar-outage", "outage {length}")
     };
-    Bar::new(from, to, look, text)
+    Bar { gist: Some(length), ..Bar::new(outage.from, outage.to, look, text) }
 }
 
 fn lasting_outage(length: &str) -> Message {
@@ -366,7 +445,7 @@ fn client(row: &ClientRow<'_>, recording: &Recording) -> Vec<Bar> {
     let expected = expected.filter(|(from, to)| *from > 0 || *to < recording.end);
     let expected =
         expected.map(|(from, to)| Bar::new(*from, *to, Look::Expected, Message::default()));
-    let outages = row.outages.iter().map(|outage| stopped(outage, recording));
+    let outages = row.outages.iter().copied().map(stopped);
     works(row, recording).into_iter().chain(expected).chain(outages).collect()
 }
 
@@ -378,7 +457,7 @@ fn client_group(group: &ClientGroup<'_, '_>, recording: &Recording) -> Lane {
     // Overlapping outages merge into one bar, labelled with the longest of them.
     let mut bars: Vec<Bar> = Vec::new();
     let mut longest = 0;
-    for bar in outages.into_iter().map(|outage| stopped(outage, recording)) {
+    for bar in outages.into_iter().map(stopped) {
         let bar_length = bar.to - bar.from;
         let Some(last) = bars.last_mut().filter(|last| bar.from <= last.to) else {
             longest = bar_length;
@@ -398,11 +477,13 @@ fn client_group(group: &ClientGroup<'_, '_>, recording: &Recording) -> Lane {
         } else {
             message!("bar-outages", "outages up to {length}")
         };
+        last.gist = Some(length);
     }
 
     let works =
         group.members.iter().filter_map(|row| works(row, recording)).min_by_key(|bar| bar.from);
-    lane(CLIENTS, &group.short_name(), works.into_iter().chain(bars).collect())
+    let bars = works.into_iter().chain(bars).collect();
+    Lane { name: group.short_name(), ..lane(CLIENTS, "", bars) }
 }
 
 fn quorum(ensemble: &Ensemble, recording: &Recording) -> Vec<Bar> {
@@ -537,7 +618,8 @@ fn partition(partition: &Partition, recording: &Recording) -> Lane {
             // An offline partition may have an empty ISR, but must not look like a blank lane.
             let height = Some(state.isr.len().max(1) as f64 / replicas);
             let bar = Bar::new(from, to, look, text);
-            bars.push(Bar { broker: leader, height, ..bar });
+            let gist = (look == Look::Led).then(|| name.to_owned());
+            bars.push(Bar { gist, broker: leader, height, ..bar });
         }
     }
 

@@ -8,23 +8,25 @@ mod client_groups;
 mod findings;
 mod glossary;
 mod header;
+mod incidents;
 mod lanes;
+mod losses;
+mod page_data;
 mod picture;
+mod status;
 mod template;
 
-use report::metrics::Metrics;
 use report::recording::Recording;
-use report::requests::RequestLog;
-use report::run::{Outage, Run, Verdict};
+use report::run::{Run, Verdict};
 use report::run_data;
 use report::style::{format_length, format_seconds, pluralize};
-use report::time::Micros;
 use report::timeline::TimelineKind;
-use serde::Serialize;
 
 use crate::text;
-use client_groups::{ClientGroup, ClientImpact, ClientRow};
-use lanes::{Lane, impact_lanes, lanes};
+use client_groups::{ClientGroup, ClientImpact, ClientOutage, ClientRow};
+pub use header::Caption;
+use lanes::Lane;
+pub use page_data::PageData;
 pub use template::escape;
 pub use template::served_page;
 #[cfg(feature = "analyses")]
@@ -33,66 +35,21 @@ pub(crate) use template::style_sheet;
 /// The maximum number of events in the static list. The interactive report has all of them.
 const EVENTS_MAX: usize = 200;
 
-/// The run data that the interactive report uses.
-#[derive(Serialize)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS), ts(rename = "Report"))]
-pub struct PageData<'r> {
-    recording: &'r Recording,
-    lanes: Vec<Lane>,
-    headline: String,
-    /// The event chain of each diagnosis, as event indices.
-    chains: Vec<&'r [usize]>,
-    metrics: Option<Metrics>,
-    requests: Option<&'r RequestLog>,
-    mitigations: Vec<MitigatedRun<'r>>,
-}
-
-/// What clients see if the run is repeated with a mitigation.
-#[derive(Serialize)]
-#[cfg_attr(feature = "typescript", derive(ts_rs::TS))]
-struct MitigatedRun<'r> {
-    change: &'r str,
-    lanes: Vec<Lane>,
-}
-
-impl<'r> PageData<'r> {
-    /// Returns `None` if the run has no recording.
-    pub fn new(run: &'r Run) -> Option<Self> {
-        let recording = run_data::recording(run)?;
-        let headline = findings::findings(run).headline;
-        let chains = run.diagnoses.iter().map(|diagnosis| &diagnosis.chain[..]).collect();
-        let mut metrics = run_data::metrics(run).filter(|_| !run.has_only_guests).cloned();
-        if let Some(metrics) = &mut metrics {
-            // These counts change at every scrape, and would be most of the report's size.
-            metrics.series.retain(|series| series.label("error") != Some("NONE"));
-        }
-        let mitigations = run_data::mitigated_runs(run).iter().filter_map(|(change, run)| {
-            Some(MitigatedRun { change, lanes: impact_lanes(run, run_data::recording(run)?) })
-        });
-
-        Some(Self {
-            recording,
-            lanes: lanes(run, recording),
-            headline,
-            chains,
-            metrics,
-            requests: run_data::requests(run).filter(|_| !run.has_only_guests),
-            mitigations: mitigations.collect(),
-        })
-    }
-
-    /// The timeline as SVG. The embedding page must include the report's stylesheet.
-    pub fn picture(&self) -> String {
-        picture::svg(&self.lanes, self.recording.end)
-    }
-}
-
 /// Returns the HTML report, or `None` if the run has no recording.
 pub fn page(run: &Run) -> Option<String> {
+    page_with(run, None)
+}
+
+/// Like [`page`], for a run that is embedded in the page of an analysis.
+pub fn embedded_page(run: &Run, caption: &Caption) -> Option<String> {
+    page_with(run, Some(caption))
+}
+
+fn page_with(run: &Run, caption: Option<&Caption>) -> Option<String> {
     let data = PageData::new(run)?;
     let title = format!("{} · {}", run.scenario, word(run.verdict));
     let body =
-        HtmlReport { run, recording: data.recording, lanes: &data.lanes, html: String::new() }
+        HtmlReport { run, caption, recording: data.recording, lanes: &data.lanes, html: String::new() }
             .write();
     Some(template::report_page(&title, &body, &data))
 }
@@ -118,9 +75,15 @@ pub fn with_code(text: &str) -> String {
     html
 }
 
+/// A link that moves the cursor to `at`, in µs. `html` must be escaped.
+fn time_link(class: &str, at: u64, html: &str) -> String {
+    format!("<a class=\"{class}\" href=\"#t={}\">{html}</a>", at as f64 / 1e6)
+}
+
 /// Writes the static content of the report.
 struct HtmlReport<'r> {
     run: &'r Run,
+    caption: Option<&'r Caption>,
     recording: &'r Recording,
     lanes: &'r [Lane],
     html: String,
@@ -129,6 +92,9 @@ struct HtmlReport<'r> {
 impl HtmlReport<'_> {
     fn write(mut self) -> String {
         self.verdict();
+        if let Some(table) = losses::table(self.run, self.recording) {
+            self.section("losses", "Lost records", |page| page.html.push_str(&table));
+        }
         self.clients();
         self.section("explore", "Timeline", |page| {
             page.html.push_str("<div class=\"scroll\">");
@@ -196,7 +162,7 @@ impl HtmlReport<'_> {
         let clients = format!("<table><tbody>{clients}</tbody></table>");
 
         let groups = client_groups::groups(&rows);
-        let groups: String = groups.iter().map(|group| self.group_row(group)).collect();
+        let groups: String = groups.iter().map(|group| Self::group_row(group)).collect();
         let html = if groups.is_empty() {
             clients
         } else {
@@ -210,7 +176,7 @@ impl HtmlReport<'_> {
     }
 
     fn client_row(&self, row: &ClientRow<'_>, names_topic: bool) -> String {
-        let outages: Vec<_> = row.outages.iter().map(|outage| self.outage(outage)).collect();
+        let outages: Vec<_> = row.outages.iter().map(outage_text).collect();
         let outages =
             if outages.is_empty() { "no outage".to_owned() } else { outages.join("<br>") };
         let client = self.run.clients.iter().find(|client| client.operation == row.operation);
@@ -219,19 +185,15 @@ impl HtmlReport<'_> {
             Some(topic) if names_topic => format!("<small>{}</small>", escape(topic)),
             _ => String::new(),
         };
-        let name = escape(row.operation);
+        let name = escape(&row.operation);
         format!("<tr><th scope=\"row\">{name}{topic}</th><td>{outages}</td><td>{done}</td></tr>")
     }
 
-    fn length_micros(&self, outage: &Outage) -> u64 {
-        outage.to.map_or(self.recording.end, Micros::micros) - outage.from.micros()
-    }
-
-    fn group_row(&self, group: &ClientGroup<'_, '_>) -> String {
+    fn group_row(group: &ClientGroup<'_, '_>) -> String {
         let typical = group
             .outages()
-            .filter(|outage| outage.to.is_none() || group.impact != ClientImpact::Lasting);
-        let what = match typical.max_by_key(|outage| self.length_micros(outage)) {
+            .filter(|outage| outage.is_lasting || group.impact != ClientImpact::Lasting);
+        let what = match typical.max_by_key(ClientOutage::length) {
             None => "no outage".to_owned(),
             Some(longest) => {
                 let is_failure = group.outages().any(|outage| outage.is_rejected);
@@ -240,40 +202,19 @@ impl HtmlReport<'_> {
                     ClientImpact::Lasting => "still unavailable at the end",
                     _ => "recovered",
                 };
-                let seconds = longest.from.micros() as f64 / 1e6;
-                let length = format_length(self.length_micros(longest));
-                format!(
-                    "<a class=\"{class}\" href=\"#t={seconds}\">{how}</a> (longest outage: \
-                     {length})"
-                )
+                let length = format_length(longest.length());
+                format!("{} (longest outage: {length})", time_link(class, longest.from, how))
             }
         };
 
         let clients = match group.members[..] {
-            [only] => only.operation.to_owned(),
+            [only] => only.operation.clone(),
             [first, second] => format!("{}, {}", first.operation, second.operation),
             ref many => pluralize(many.len() as u64, "client", "clients"),
         };
         let name = escape(&group.name());
         let clients = escape(&clients);
         format!("<tr><th scope=\"row\">{name}</th><td>{what}</td><td>{clients}</td></tr>")
-    }
-
-    fn outage(&self, outage: &Outage) -> String {
-        let from = outage.from.micros();
-        let (class, expected) = match &outage.expected {
-            Some(_) => ("stopped", ", as expected"),
-            None if outage.is_rejected => ("unexpected", ", not expected"),
-            None => ("stopped", ""),
-        };
-        let end = outage.to.map_or("the end".to_owned(), format_length);
-        let seconds = from as f64 / 1e6;
-        let length = format_length(self.length_micros(outage));
-        let from = format_length(from);
-        format!(
-            "<a class=\"{class}\" href=\"#t={seconds}\">unavailable for {length}</a>, from \
-             {from} to {end}{expected}"
-        )
     }
 
     /// Writes the static list of key events, which the interactive report replaces.
@@ -293,4 +234,16 @@ impl HtmlReport<'_> {
         }
         self.html.push_str("</ol>");
     }
+}
+
+fn outage_text(outage: &ClientOutage) -> String {
+    let (class, expected) = match outage {
+        ClientOutage { is_expected: true, .. } => ("stopped", ", as expected"),
+        ClientOutage { is_rejected: true, .. } => ("unexpected", ", not expected"),
+        _ => ("stopped", ""),
+    };
+    let end = if outage.is_lasting { "the end".to_owned() } else { format_length(outage.to) };
+    let text = format!("unavailable for {}", format_length(outage.length()));
+    let link = time_link(class, outage.from, &text);
+    format!("{link}, from {} to {end}{expected}", format_length(outage.from))
 }

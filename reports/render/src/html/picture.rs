@@ -108,7 +108,9 @@ fn draw(bar: &Bar, y: f64, lane: f64, end: f64, scale: &impl Fn(u64) -> f64) -> 
     let (class, x) = match bar.look {
         Look::Session => return shape,
         look if needed <= width => (format!("{}-text", look.css_class()), x + 5.0),
-        Look::Fault | Look::Repair | Look::Command | Look::Failure if x + width + needed <= end => {
+        Look::Fault | Look::Repair | Look::Command | Look::Failure | Look::Incident
+            if x + width + needed <= end =>
+        {
             ("beside".to_owned(), x + width + 4.0)
         }
         _ => return shape,

@@ -222,6 +222,8 @@ pub struct LostRecords {
     pub cause: Option<LossCause>,
     pub detected_at: Instant,
     pub leader: BrokerId,
+    /// Each batch, and when it was lost. A replaced leader can acknowledge more for a long time.
+    pub batches: Vec<(PartitionKey, BatchInfo, Instant)>,
 }
 
 impl KafkaState {
@@ -712,6 +714,7 @@ impl KafkaState {
                 loss.first_offset = loss.first_offset.min(batch.base_offset);
                 loss.last_offset = loss.last_offset.max(batch.last_offset());
                 loss.records += records;
+                loss.batches.push((key, batch, self.now));
             } else {
                 self.lost.on_leaders.push(LostRecords {
                     topic: topic.clone(),
@@ -723,6 +726,7 @@ impl KafkaState {
                     cause,
                     detected_at: self.now,
                     leader,
+                    batches: vec![(key, batch, self.now)],
                 });
             }
 

@@ -691,11 +691,14 @@ impl ObservedPartition {
 
     /// The lost batches that are committed again, because a later leader still had them.
     pub fn reappeared_batches(&self) -> impl Iterator<Item = &BatchInfo> {
-        self.lost_batches.values().filter_map(|lost| {
-            // A program can send equal records, which only their leader epoch tells apart.
-            let batch = self.committed.containing(lost.base_offset);
-            batch.filter(|batch| batch.has_same_records(lost) && !batch.contradicts(lost))
-        })
+        self.lost_batches.values().filter_map(|lost| self.committed_copy(lost))
+    }
+
+    /// The committed batch that has the records of a lost one, if any.
+    pub fn committed_copy(&self, lost: &BatchInfo) -> Option<&BatchInfo> {
+        // A program can send equal records, which only their leader epoch tells apart.
+        let batch = self.committed.containing(lost.base_offset);
+        batch.filter(|batch| batch.has_same_records(lost) && !batch.contradicts(lost))
     }
 
     /// Records lost batches with the cause of their loss. Batches deleted by retention are ignored.

@@ -291,7 +291,7 @@ pub(crate) fn of(
     impact
 }
 
-fn losses(kafka: &KafkaState) -> Vec<RecordLoss> {
+pub(crate) fn losses(kafka: &KafkaState) -> Vec<RecordLoss> {
     let mut counts: SortedMap<(&str, &str), u64> = SortedMap::new();
     for loss in kafka.losses() {
         let cause = loss.cause.map_or(UNEXPLAINED_LOSS, |cause| cause.keyword());

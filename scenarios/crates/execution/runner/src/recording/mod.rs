@@ -4,6 +4,7 @@ mod client_connection;
 mod client_status;
 pub mod cluster_description;
 mod logs;
+mod losses;
 mod majorities;
 pub(crate) mod recorder;
 pub(crate) mod recording_builder;

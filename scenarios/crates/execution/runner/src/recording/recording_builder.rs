@@ -15,7 +15,7 @@ use locales::Message;
 use machine::{Duration, Instant, SortedMap};
 use report::recording::{
     Broker, BrokerState, Client, ClientState, Cut, Destination, Ensemble, EnsembleState, Events,
-    Hold, Instance, Loss, Partition, PartitionState, RECORDING_VERSION, Recording, Replica, Server,
+    Hold, Instance, Partition, PartitionState, RECORDING_VERSION, Recording, Replica, Server,
     ServerState, Step, StepKind, Track,
 };
 use report::timeline::Timeline;
@@ -29,6 +29,7 @@ use crate::deploy::{Deployment, Node};
 use crate::observation::cluster_view::{SimWorldQuery, active_controller};
 use crate::recording::client_status::status_after;
 use crate::recording::logs::{LogId, LogRecorder};
+use crate::recording::losses::LossRecorder;
 use crate::recording::majorities::MajorityRecorder;
 use crate::recording::traffic::TrafficWindow;
 
@@ -45,6 +46,7 @@ const NOT_HEALED: u64 = u64::MAX;
 pub(crate) struct RecordingBuilder {
     recording: Recording,
     logs: LogRecorder,
+    losses: LossRecorder,
     majorities: MajorityRecorder,
     roles: Vec<RecordedRole>,
     /// The KRaft controller nodes in [`Recording::servers`].
@@ -180,6 +182,7 @@ impl RecordingBuilder {
             brokers,
             controller: Default::default(),
             partitions: Vec::new(),
+            lost: Default::default(),
             clients: clients.collect(),
             instances: instances.iter().map(new_instance).collect(),
             guests: deployment.guests.iter().map(new_instance).collect(),
@@ -205,6 +208,7 @@ impl RecordingBuilder {
             majorities: MajorityRecorder::new(server_nodes, commit_spacing),
             workloads,
             logs: LogRecorder::new(window),
+            losses: LossRecorder::default(),
             roles,
             controllers,
             clients: deployment.clients.clone(),
@@ -230,6 +234,7 @@ impl RecordingBuilder {
         world: &World<Node>,
     ) {
         let mut is_sampled = self.logs.on_event(node, event, state, world);
+        self.losses.on_event(now, node, event);
         // A node that is added during the run has no entry.
         let role = self.roles.get(node.0 as usize).copied().unwrap_or(RecordedRole::Other);
         match (event, role) {
@@ -803,6 +808,7 @@ impl RecordingBuilder {
             self.recording.samples.push(at);
         }
         let sample = self.recording.samples.len() - 1;
+        self.losses.sample(state, &self.logs, &mut self.recording);
 
         for (recorded, server) in self.recording.servers.iter_mut().zip(state.servers.values()) {
             let zxid = i64::try_from(server.last_zxid().0).unwrap_or(i64::MAX);
@@ -904,21 +910,7 @@ impl RecordingBuilder {
             recorded.min_insync_replicas = state.kafka.effective_min_isr(partition);
         }
 
-        for loss in state.kafka.losses() {
-            let partition = state.kafka.partitions.iter().position(|partition| {
-                partition.name.topic == loss.topic && partition.name.partition == loss.partition
-            });
-            let partition = partition.and_then(|index| recording.partitions.get_mut(index));
-            if let Some(partition) = partition {
-                partition.losses.push(Loss {
-                    at: loss.detected_at.as_micros(),
-                    from: loss.first_offset.0,
-                    to: loss.last_offset.0 + 1,
-                    records: loss.records,
-                    allowed_by: loss.cause.map(|cause| cause.keyword().to_owned()),
-                });
-            }
-        }
+        self.losses.finish(state, &self.clients, &mut recording);
 
         // Until here, partitions must have the same indices as in the history.
         recording.partitions.sort_by_key(|partition| partition.is_internal);

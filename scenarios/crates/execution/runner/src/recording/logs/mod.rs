@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use broker::event::BrokerEvent;
-use history::kafka::{DiskDamage, StateChange};
+use history::kafka::{BatchInfo, DiskDamage, StateChange};
 use history::{History, NodeEvent};
 use kafka_client::event::KafkaClientEvent;
 use kafka_wire::id::{LeaderEpoch, Offset, TopicPartition};
@@ -125,6 +125,13 @@ impl LogRecorder {
                 self.tree(LogId::Metadata).replace(history.now, node, 0, 0, []);
             }
         }
+    }
+
+    /// The entries that a batch of a partition is.
+    pub fn span_of(&self, partition: usize, batch: &BatchInfo) -> LogSpan {
+        let batch = observed(batch);
+        let branch = self.trees.get(&LogId::Partition(partition)).and_then(|tree| tree.find(batch));
+        LogSpan { from: batch.from, to: batch.to, branch, epoch: branch.map(|_| batch.epoch) }
     }
 
     pub fn take_log(&mut self, log: LogId, node: NodeId) -> Track<Vec<LogSpan>> {
@@ -339,13 +346,17 @@ impl LogRecorder {
             .from_index(log.index_of(Offset(from)))
             .iter()
             .filter(|batch| batch.epoch != LeaderEpoch::UNKNOWN)
-            .map(|batch| ObservedBatch {
-                from: batch.base_offset.0,
-                to: batch.next_offset().0,
-                epoch: batch.epoch.0.into(),
-                checksum: batch.crc.into(),
-            });
+            .map(observed);
         tree.replace(history.now, node, from, log.end().0, batches);
+    }
+}
+
+fn observed(batch: &BatchInfo) -> ObservedBatch {
+    ObservedBatch {
+        from: batch.base_offset.0,
+        to: batch.next_offset().0,
+        epoch: batch.epoch.0.into(),
+        checksum: batch.crc.into(),
     }
 }
 

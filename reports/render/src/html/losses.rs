@@ -1,0 +1,82 @@
+//! The table of lost records.
+
+use report::impact::UNEXPLAINED_LOSS;
+use report::recording::{Loss, Partition, Recording};
+use report::run::Run;
+use report::style::{format_seconds, group_digits};
+
+use super::{escape, time_link};
+
+const HEADINGS: [&str; 7] =
+    ["partition", "offsets", "records", "producer", "acknowledged", "lost", "cause"];
+const UNKNOWN: &str = "–";
+
+/// The losses of user topics that no leader has shown, and that therefore have no offsets: a topic,
+/// a number of records and their cause.
+pub fn without_offsets<'r>(run: &'r Run, recording: &Recording) -> Vec<(&'r str, u64, &'r str)> {
+    let mut found = Vec::new();
+    for total in run.impact.data_losses() {
+        let partitions = recording.partitions.iter().filter(|partition| {
+            partition.name.rsplit_once('-').is_some_and(|(topic, _)| topic == total.topic)
+        });
+        let listed = partitions
+            .flat_map(|partition| &partition.losses)
+            .filter(|loss| loss.cause.unwrap_or(UNEXPLAINED_LOSS) == total.cause);
+        let rest = total.records.saturating_sub(listed.map(|loss| loss.records).sum());
+        if rest > 0 {
+            found.push((&*total.topic, rest, &*total.cause));
+        }
+    }
+    found
+}
+
+/// Returns `None` if no acknowledged record of a user topic was lost. The rows add up to
+/// [`report::impact::Impact::lost_records`].
+pub fn table(run: &Run, recording: &Recording) -> Option<String> {
+    let mut rows = Vec::new();
+    for partition in recording.partitions.iter().filter(|partition| !partition.is_internal) {
+        rows.extend(partition.losses.iter().map(|loss| cells(partition, loss)));
+    }
+    for (topic, records, cause) in without_offsets(run, recording) {
+        let cells = [topic, UNKNOWN, &group_digits(records), UNKNOWN, UNKNOWN, UNKNOWN, cause];
+        rows.push(cells.map(escape));
+    }
+    if rows.is_empty() {
+        return None;
+    }
+
+    let head = HEADINGS.map(|heading| format!("<th scope=\"col\">{heading}</th>")).concat();
+    let rows = rows.iter().map(|cells| format!("<tr><td>{}</td></tr>", cells.join("</td><td>")));
+    let rows = String::from_iter(rows);
+    let mut html = format!(
+        "<div class=\"scroll\" tabindex=\"0\"><table><thead><tr>{head}</tr></thead>\
+         <tbody>{rows}</tbody></table></div>"
+    );
+    if run.impact.reappeared > 0 {
+        let count = group_digits(run.impact.reappeared);
+        html += &format!("<p>{count} of these came back, because a later leader had them.</p>");
+    }
+    Some(html)
+}
+
+fn cells(partition: &Partition, loss: &Loss) -> [String; 7] {
+    let last = loss.to - 1;
+    let or_unknown = |text: String| if text.is_empty() { UNKNOWN.to_owned() } else { text };
+    [
+        escape(&partition.name),
+        if loss.from == last { last.to_string() } else { format!("{} to {last}", loss.from) },
+        group_digits(loss.records),
+        or_unknown(escape(&loss.producers.join(", "))),
+        or_unknown(loss.acknowledged.map(|(from, to)| period(from, to)).unwrap_or_default()),
+        period(loss.at, loss.until),
+        loss.cause.unwrap_or(UNEXPLAINED_LOSS).to_owned(),
+    ]
+}
+
+fn period(from: u64, to: u64) -> String {
+    let link = |at| time_link("", at, &format_seconds(at));
+    if format_seconds(from) == format_seconds(to) {
+        return link(to);
+    }
+    format!("{} to {}", link(from), link(to))
+}
