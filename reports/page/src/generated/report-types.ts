@@ -22,9 +22,13 @@ look: string,
  */
 text: Localizable, 
 /**
+ * What matters most in the label: the name of a leader, or the length of an outage.
+ */
+gist?: string, 
+/**
  * The index of the broker that determines the bar's colour.
  */
-gist?: string, broker?: number, height?: number, };
+broker?: number, height?: number, };
 
 export type Broker = { name: string, 
 /**
@@ -50,6 +54,19 @@ session_timeout_ms: number,
 controller_epoch: Track<number | null>, };
 
 export type BrokerState = "down" | "paused" | "starting" | "serving" | "stopping";
+
+/**
+ * A chain of conditions, each of which explains the one before it.
+ */
+export type Cause = { 
+/**
+ * The first and the last time at which the chain was seen.
+ */
+from: number, last_seen: number, 
+/**
+ * The time of the next sample, which no longer showed the chain.
+ */
+until: number, chain: Array<Localizable>, };
 
 export type Client = { 
 /**
@@ -281,6 +298,23 @@ export type Hold = { from: number, to: number, at: number, until: number,
 sent_since: number, };
 
 /**
+ * An incident of the run. Times are in µs.
+ */
+export type Incident = { kind: string, 
+/**
+ * `outage of p1`
+ */
+label: Localizable, 
+/**
+ * What waits, and its name; `None` if there is nothing to point at.
+ */
+waiter: [Waiter, string] | null, from: number, 
+/**
+ * `None` if it lasts until the end of the run.
+ */
+to: number | null, causes: Array<Cause>, };
+
+/**
  * A process of the application under test, or a guest.
  */
 export type Instance = { name: string, host: number, 
@@ -304,7 +338,7 @@ minimum?: number,
  */
 operation?: string, 
 /**
- * Whether the lane is hidden by default because its group's lane represents it.
+ * Whether the lane is hidden by default, because others represent it or show worse harm.
  */
 is_folded?: boolean, };
 
@@ -317,15 +351,6 @@ export type Listener = { name: string, bound: string, advertised: string | null,
  * The entries `from..to` of one branch, in one node's log.
  */
 export type LogSpan = [from: number, to: number, branch: number | null, epoch: number | null];
-
-/**
- * Acknowledged records `from..to` that a new leader does not have.
- */
-export type Loss = { at: number, from: number, to: number, records: number, 
-/**
- * The loss rule that allows the loss; `None` if the loss is a violation.
- */
-allowed_by: string | null, };
 
 /**
  * The voters behind an election or a commit. An injected bug can make them less than a majority.
@@ -418,7 +443,15 @@ state: Track<PartitionState | null>,
 /**
  * The running broker that is the leader according to both ZooKeeper and its own state.
  */
-served_by: Track<number | null>, replicas: Array<Replica>, lost: Column, came_back: Column, missing: Track<Array<LogSpan>>, 
+served_by: Track<number | null>, replicas: Array<Replica>, 
+/**
+ * The number of records in `losses` so far, and how many of them a later leader had again.
+ */
+lost: Column, came_back: Column, 
+/**
+ * The entries that are lost and have not come back.
+ */
+missing: Track<Array<LogSpan>>, 
 /**
  * The values of a limited number of log entries, if traffic was recorded.
  */
@@ -439,7 +472,7 @@ elr?: Array<number>, };
  */
 export type Purpose = "votes" | "quorum" | "heartbeats" | "idle" | "control" | "writes" | "replication" | "reads" | "groups" | "transactions" | "other";
 
-export type Recording = { lost: Column, version: number, 
+export type Recording = { version: number, 
 /**
  * The scenario's description.
  */
@@ -468,7 +501,11 @@ controller: Track<number | null>,
 /**
  * All partitions that ever existed.
  */
-partitions: Array<Partition>, clients: Array<Client>, 
+partitions: Array<Partition>, 
+/**
+ * The records of user topics that are lost so far: what the run would report if it ended.
+ */
+lost: Column, clients: Array<Client>, 
 /**
  * The processes of the application under test.
  */
@@ -524,10 +561,23 @@ acknowledged: Column, };
 /**
  * The run data that the interactive report uses.
  */
-export type Incident = { kind: string, label: Localizable, waiter: [Waiter, string] | null, from: number, to: number | null, causes: Array<Cause> };
-export type Waiter = "node" | "group" | "partition" | "quorum";
-export type Cause = { from: number, last_seen: number, until: number, chain: Array<Localizable> };
-export type Report = { opens_at: number, verdict: "pass" | "inconclusive" | "fail", reasons: Array<string>, incidents: Array<Incident>, statuses: Array<[number, Localizable]>, recording: Recording, lanes: Array<Lane>, headline: string, 
+export type Report = { recording: Recording, lanes: Array<Lane>, verdict: "pass" | "inconclusive" | "fail", headline: string, 
+/**
+ * Why the verdict is not a pass, apart from what the headline says.
+ */
+reasons: Array<string>, 
+/**
+ * Ranked by harm.
+ */
+incidents: Array<Incident>, 
+/**
+ * Each status of the run, with the time from which it applies.
+ */
+statuses: Array<[number, Localizable]>, 
+/**
+ * The time that a report shows first, in µs.
+ */
+opens_at: number, 
 /**
  * The event chain of each diagnosis, as event indices.
  */
@@ -672,6 +722,11 @@ export type TrafficMessage = [from: number, to: number, sent: number, flight: nu
  * Some of the voters that a leader knows, as indices into [`Recording::servers`].
  */
 export type VoterSubset = { voters: Array<number>, members: Array<number>, };
+
+/**
+ * What can be stuck. A quorum is named `zookeeper` or `kraft`.
+ */
+export type Waiter = "node" | "group" | "partition" | "quorum";
 
 export type ZnodeState = { 
 /**

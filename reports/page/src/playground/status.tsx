@@ -1,12 +1,11 @@
-// The active run of the playground: its status at the cursor, and its panels.
+// The active run of the playground: its status at the cursor, its verdict, and its panels.
 
 import { computed } from "@preact/signals";
-import type { ComponentChildren } from "preact";
+import type { ComponentChildren, JSX } from "preact";
 
 import { Tabs } from "../report/tabs";
 import { Timeline } from "../report/timeline";
-import { modeOf, t } from "../shared/language";
-import { columnAt, lastBefore, stoppedSince, valueAt } from "../shared/report";
+import { render, t } from "../shared/language";
 import { Filters } from "../shared/selection";
 import { cursor, horizon, report } from "../shared/state";
 import { Controls } from "./controls";
@@ -14,29 +13,32 @@ import { extend } from "./forks";
 
 const isOver = computed(() => cursor.value === report.value.recording.end);
 
-/** The status headline: the most severe condition at the cursor. */
 const status = computed(() => {
-  const { clients, ensembles, events, partitions, samples } = report.value.recording;
-  const time = cursor.value;
-  if (partitions.some((partition) => partition.losses.some((loss) => loss.at <= time))) {
-    return t("live-acknowledged-records-were-lost");
-  }
-  const stopped = clients.filter(
-    (client) => stoppedSince(report.value, client.operation, time) !== undefined,
-  );
-  if (stopped.length > 0)
-    return t("live-outage", { clients: stopped.map((client) => client.operation).join(", ") });
-  if ((events.at[events.kinds.indexOf("x")] ?? Infinity) <= time) return t("live-violation");
-  const sample = lastBefore(samples, time);
-  if (clients.length > 0 && clients.every((client) => columnAt(client.done, sample) === 0)) {
-    return t("live-no-client-has-been");
-  }
-  return ensembles.some((ensemble) => valueAt(ensemble.state, time)?.leader == null)
-    ? t("live-no-leader-no-outage", { mode: modeOf(report.value.recording) })
-    : t("live-no-outage");
+  const [, message] = report.value.statuses.findLast(([from]) => from <= cursor.value)!;
+  return render(message);
 });
 
-export function Watch({ children }: { children?: ComponentChildren }) {
+/** The result of the whole run, as `rehearsal run` reports it for the exported scenario. */
+export function Verdict(): JSX.Element {
+  const { verdict, headline, reasons } = report.value;
+  return (
+    <div class={`run-verdict is-${verdict}`}>
+      <p>
+        <b title={t(`verdict-${verdict}`)}>{verdict.toUpperCase()}</b>{" "}
+        <span lang="en">{headline}</span>
+      </p>
+      {reasons.map((reason, index) => (
+        <p key={index} lang="en">
+          {reason}
+        </p>
+      ))}
+    </div>
+  );
+}
+
+/** A challenge has `children`, and is judged by its goals instead of a verdict. */
+export function Watch({ children }: { children?: ComponentChildren }): JSX.Element {
+  const { verdict } = report.value;
   return (
     <>
       <div class="row status">
@@ -49,6 +51,12 @@ export function Watch({ children }: { children?: ComponentChildren }) {
           </button>
         )}
         <div class="actions">
+          {!children && (
+            <details class={`verdict-details is-${verdict}`} open={isOver.value}>
+              <summary>{t("verdict-of-run", { verdict: verdict.toUpperCase() })}</summary>
+              <Verdict />
+            </details>
+          )}
           <Filters recording={report.value.recording} />
         </div>
       </div>

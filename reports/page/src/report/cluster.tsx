@@ -5,7 +5,7 @@ import { useSignal } from "@preact/signals";
 import { useMemo, useRef } from "preact/hooks";
 
 import { modeOf, t } from "../shared/language";
-import { countOf, lostEntries } from "../shared/log-contents";
+import { countOf, lostEntries, sampledAt } from "../shared/log-contents";
 import { useWidth } from "../shared/measure";
 import { isPlaying, pace as paceOfShown, paceOf, scene, speed } from "../shared/playback";
 import {
@@ -17,7 +17,7 @@ import {
   type Recording,
 } from "../shared/report";
 import type { Flight } from "../shared/scene/flights";
-import { nodesAt, shownPartitions, type Node } from "../shared/scene/nodes";
+import { listedLeaderOf, nodesAt, shownPartitions, type Node } from "../shared/scene/nodes";
 import type { Pace } from "../shared/scene/pace";
 import { describe, Picture, type Hands } from "../shared/scene/picture";
 import { savePicture } from "../shared/scene/snapshot";
@@ -26,6 +26,7 @@ import { selectedNode, selectedPartition } from "../shared/selection";
 import { isForLearners, Sentence } from "../shared/sentence";
 import { cursor, report as shown } from "../shared/state";
 import { followed, inFlightAt } from "../shared/stepping";
+import { useQuestions, waitingNodes, WhyButtons, WhyPanel, type Questions } from "./why";
 
 /** A small cluster is scaled up if the panel is wider than this, in pixels. */
 const USUAL_WIDTH = 680;
@@ -54,6 +55,8 @@ interface ClusterProps {
   hidesLogs?: boolean;
   /** The caption omits events before this time, in µs. */
   since?: number;
+  /** Whether the caption omits violations, because the page explains them in plain words. */
+  hidesViolations?: boolean;
 }
 
 export function Cluster(props: ClusterProps) {
@@ -94,12 +97,13 @@ function tileText({ look, role, note }: Node): string {
 /** One small tile per node. Clients are listed only if they are in trouble or selected. */
 function Tiles({ report, hands }: ClusterProps) {
   const nodes = nodesAt(report, cursor.value, { isLesson: false, featured: [], purposes: [] });
+  const questions = useQuestions(report);
   const isListed = ({ tier, look, id, isGuest }: Node) =>
     tier !== "clients" || isGuest || look === "trouble" || id === hands?.selected;
   return (
     <>
       <div class="gauges">
-        <Quorum recording={report.recording} hasLogs={false} />
+        <Quorum recording={report.recording} hasLogs={false} questions={questions} />
       </div>
       {[...Map.groupBy(nodes.filter(isListed), (node) => node.tier).values()].map((tier) => (
         <div class="tiles">
@@ -108,7 +112,10 @@ function Tiles({ report, hands }: ClusterProps) {
               class={`node ${node.tier} is-${node.look}`}
               title={describe(node)}
               aria-pressed={hands?.selected === node.id}
-              onClick={() => hands?.onNode(node.id)}
+              onClick={() => {
+                if (waitingNodes(questions).includes(node.id)) questions.ask("node", node.id);
+                hands?.onNode(node.id);
+              }}
             >
               <b>{node.id}</b>
               <span>{tileText(node)}</span>
@@ -116,15 +123,18 @@ function Tiles({ report, hands }: ClusterProps) {
           ))}
         </div>
       ))}
+      <WhyPanel questions={questions} />
     </>
   );
 }
 
 /** The diagram, with the quorum state and playback speed above it and a caption below. */
-export function Figure({ report, hands, isDense, hidesLogs, since = 0 }: ClusterProps) {
+export function Figure(props: ClusterProps) {
+  const { report, hands, isDense, hidesLogs, hidesViolations, since = 0 } = props;
   const [element, width, heightLimit] = useWidth<HTMLDivElement>();
   const figure = useRef<HTMLElement>(null);
   const chosen = useSignal<{ flight: Flight; at: number } | undefined>(undefined);
+  const questions = useQuestions(report);
   const isShown = report === shown.value;
   const other = useMemo(() => !isShown && paceOf(report), [report, isShown, speed.value]);
   const pace = other || paceOfShown.value;
@@ -145,7 +155,7 @@ export function Figure({ report, hands, isDense, hidesLogs, since = 0 }: Cluster
   return (
     <figure ref={figure}>
       <div class="gauges">
-        <Quorum recording={recording} hasLogs={!hidesLogs} />
+        <Quorum recording={recording} hasLogs={!hidesLogs} questions={questions} />
         {isPlaying.value && <Speed speed={pace.speedAt(cursor.value)} />}
       </div>
       <div class="canvas" ref={element}>
@@ -158,6 +168,8 @@ export function Figure({ report, hands, isDense, hidesLogs, since = 0 }: Cluster
             zoomMax={zoom}
             hidesLogs={hidesLogs}
             hands={hands}
+            waiting={waitingNodes(questions)}
+            onWaiting={(name) => questions.ask("node", name)}
             onMessage={(flight) => {
               isPlaying.value = false;
               hands?.onMessage?.(flight);
@@ -168,12 +180,13 @@ export function Figure({ report, hands, isDense, hidesLogs, since = 0 }: Cluster
       </div>
       <figcaption>
         <p aria-live={isPlaying.value ? "off" : "polite"}>
-          {isShown && <Caption recording={recording} pace={pace} chosen={flight} since={since} />}
+          {isShown && <Caption chosen={flight} {...{ recording, pace, since, hidesViolations }} />}
         </p>
         <button class="plain" onClick={save}>
           {t("picture-save-picture")}
         </button>
       </figcaption>
+      <WhyPanel questions={questions} />
     </figure>
   );
 }
@@ -206,12 +219,10 @@ function QuorumState({ recording, isKRaft }: { recording: Recording; isKRaft: bo
   return <span class={another || isNewLeader || hasQuorum ? "" : "wrong"}>{text}</span>;
 }
 
-function Quorum({ recording, hasLogs }: { recording: Recording; hasLogs: boolean }) {
+function Quorum(props: { recording: Recording; hasLogs: boolean; questions: Questions }) {
+  const { recording, hasLogs, questions } = props;
   const time = cursor.value;
-  const losses = recording.partitions.flatMap((partition) =>
-    partition.losses.filter((loss) => loss.at <= time),
-  );
-  const lost = losses.reduce((sum, loss) => sum + loss.records, 0);
+  const lost = sampledAt(recording, recording.lost, time);
   const loss = recording.ensembles.flatMap((ensemble) => lostEntries(recording, ensemble, time));
   const [partition, otherPartition] = recording.partitions.filter(
     (partition) => !partition.is_internal,
@@ -223,9 +234,11 @@ function Quorum({ recording, hasLogs }: { recording: Recording; hasLogs: boolean
       {[false, true].map((isKRaft) => (
         <QuorumState recording={recording} isKRaft={isKRaft} />
       ))}
+      <WhyButtons questions={questions} />
       {recording.injected_bugs.length > 0 && (
         <b>{t("picture-injected-bug", { names: recording.injected_bugs.join(", ") })}</b>
       )}
+      {isr && isForLearners.value && <span>{listedLeaderOf(recording, partition, time)}</span>}
       {isr && <span>ISR: [{isr.toSorted((a, b) => a - b).join(", ")}]</span>}
       {hasLogs && otherPartition && logs.length === 1 && (
         <span>{t("picture-logs", { name: logs[0]!.name })}</span>
@@ -256,11 +269,13 @@ function Caption({
   pace,
   chosen,
   since,
+  hidesViolations,
 }: {
   recording: Recording;
   pace: Pace;
   chosen?: Flight;
   since: number;
+  hidesViolations?: boolean;
 }) {
   const time = cursor.value;
   const screen = pace.screenAt(time);
@@ -276,7 +291,8 @@ function Caption({
   // Lessons explain events in their own text, so their captions show only steps.
   const { at, kinds } = recording.events;
   let event = lastBefore(at, time);
-  while (event >= 0 && !(scene.value ? "!" : "!*x").includes(kinds[event]!)) event -= 1;
+  const shownKinds = scene.value ? "!" : hidesViolations ? "!*" : "!*x";
+  while (event >= 0 && !shownKinds.includes(kinds[event]!)) event -= 1;
   if (event < 0 || at[event]! < since) return null;
   const isRecent = () =>
     at[event]! >= scene.value!.from && screen - pace.screenAt(at[event]!) < STEP_CAPTION;

@@ -63,6 +63,9 @@ interface Log {
   unit: "offset" | "index";
   rows: Row[];
   lost: Span[];
+  /** The number of entries lost so far, and how many of them are no longer in `lost`. */
+  lostCount: number;
+  cameBack?: number;
   values: SpanValue[];
   /** The label of each node id in the cluster diagram. */
   voterLabels?: Map<number, string>;
@@ -127,6 +130,7 @@ function quorumLog(recording: Recording, ensemble: Ensemble, time: number): Log 
     unit: ensemble.is_kraft ? "offset" : "index",
     rows,
     lost,
+    lostCount: countOf(lost),
     values: ensemble.values,
     voterLabels: new Map(servers.map(({ id, name }) => [id, markOf(name)])),
     colourOf: ({ branch }) => branch ?? undefined,
@@ -134,7 +138,7 @@ function quorumLog(recording: Recording, ensemble: Ensemble, time: number): Log 
 }
 
 function partitionLog(recording: Recording, partition: Partition, time: number): Log {
-  const lost = lostRecords(recording, partition, time);
+  const lost = lostRecords(partition, time);
   const replicas = partition.replicas.filter(({ exists }) => valueAt(exists, time));
   const rows = replicas
     .sort((a, b) => a.broker - b.broker)
@@ -157,6 +161,8 @@ function partitionLog(recording: Recording, partition: Partition, time: number):
     unit: "offset",
     rows,
     lost,
+    lostCount: sampledAt(recording, partition.lost, time),
+    cameBack: sampledAt(recording, partition.came_back, time),
     values: partition.values,
     colourOf: ({ epoch }) => leaderOf(recording, partition, epoch),
   };
@@ -262,9 +268,8 @@ function Table({ log, width }: { log: Log; width: number }) {
     <table class="log-table">
       <caption>
         {log.name}{" "}
-        {log.lost.length > 0 && (
-          <b>✕ {t("logs-lost-count", { count: grouped(countOf(log.lost)) })}</b>
-        )}
+        {log.lostCount > 0 && <b>✕ {t("logs-lost-count", { count: grouped(log.lostCount) })}</b>}
+        {!!log.cameBack && <span>{t("logs-came-back", { count: grouped(log.cameBack) })}</span>}
         {log.rows.some((row) => row.isDown || row.isStarting) && (
           <span>{t("logs-about-down")}</span>
         )}
@@ -357,7 +362,11 @@ function Entry({ log, row, span, index }: { log: Log; row: Row; span: Span; inde
   return (
     <div class={classes.join(" ")} role="img" title={label.filter(Boolean).join(", ")}>
       <div>
-        <span>{text}</span> {detail && <span>{detail}</span>}
+        {/* A name such as `LeaderChange` may wrap between its words. */}
+        <span>
+          {text?.split(/(?<=[a-z])(?=[A-Z])/).map((word, at) => [at > 0 && <wbr />, word])}
+        </span>{" "}
+        {detail && <span>{detail}</span>}
       </div>
       <small>{epoch}</small>
     </div>

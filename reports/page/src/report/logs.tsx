@@ -55,7 +55,7 @@ function mostEventful(partitions: Partition[]): number {
   const staysBroken = ({ state, served_by, min_insync_replicas }: Partition) =>
     served_by.is.at(-1) == null || (state.is.at(-1)?.isr.length ?? 0) < min_insync_replicas;
   const weight = (partition: Partition) =>
-    1e8 * partition.losses.length +
+    1e8 * (partition.lost.at(-1) ?? 0) +
     (partition.is_internal ? 0 : 1e7) +
     (hasRecords(partition) ? 1e6 : 0) +
     (staysBroken(partition) ? 1e5 : 0) +

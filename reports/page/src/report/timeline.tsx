@@ -126,9 +126,10 @@ function Legend({ report: { lanes, recording } }: { report: Report }) {
 /** Whether a lane shows no trouble, and no change after the first step. */
 function isQuiet({ bars }: Lane, { steps, end }: Recording): boolean {
   const from = steps[0]?.at ?? end;
+  const isHarm = (bar: Bar) => bar.look === "failure" || bar.look === "incident";
   const isSteady = (bar: Bar) =>
     bar.from < from && bar.to === end && ["works", "session", "led"].includes(bar.look);
-  return bars.every((bar) => isSteady(bar) || (bar.to < from && bar.look !== "failure"));
+  return bars.every((bar) => isSteady(bar) || (bar.to < from && !isHarm(bar)));
 }
 
 /** The lanes of a dense timeline: failures first, and only what is selected or eventful. */
@@ -137,7 +138,8 @@ function focus(lanes: Lane[], recording: Recording, lanesMax: number): Lane[] {
   const isCrowded = lanes.filter((lane) => !lane.is_folded).length > lanesMax;
   return lanes.filter((lane) => {
     const subject = subjectOf(lane, recording);
-    if (isFiltered) return subject ? isInSelection(subject, recording) : lane.bars.length > 0;
+    if (isFiltered && subject) return isInSelection(subject, recording);
+    if (isFiltered) return lane.bars.length > 0 && (!lane.is_folded || !!lane.operation);
     const isHidden = isCrowded && !lane.operation && (subject || lane.bars.length === 0);
     return !lane.is_folded && !(isHidden && isQuiet(lane, recording));
   });
@@ -175,7 +177,7 @@ export function Timeline(props: TimelineProps) {
   );
   return (
     <div class="timeline">
-      <div ref={element}>
+      <div ref={element} onScroll={keepAxisInView}>
         {width.value > 0 && <Picture {...props} lanes={lanes} width={width.value} />}
       </div>
       {(unfold || isDense) && (
@@ -241,8 +243,9 @@ function Picture(props: TimelineProps & { lanes: Lane[]; width: number }) {
       {...(props.isDense && gestures)}
     >
       <Lanes layout={layout} horizon={horizon} />
-      {props.isDense && <RangeSelector layout={layout} />}
       <Names layout={layout} recording={props.isDense ? report.recording : undefined} />
+      <Axis layout={layout} />
+      {props.isDense && <RangeSelector layout={layout} />}
       {difference !== undefined && (
         <path
           class="difference"
@@ -314,19 +317,46 @@ function barsIn(lane: Lane, { from, to }: TimeRange, horizon = Infinity): Bar[] 
   return lane.bars
     .filter((bar) => from <= bar.to && bar.from <= Math.min(to, horizon))
     .map((bar) => {
-      // The length of an outage is not known until it ends.
-      const text = bar.to > horizon && isOutage(bar) ? t("timeline-outage") : bar.text;
-      return { ...bar, to: Math.min(bar.to, horizon), text };
+      if (bar.to <= horizon) return bar;
+      // The length of an outage and the size of a loss are not known until they end.
+      if (isOutage(bar)) return { ...bar, to: horizon, text: t("timeline-outage"), gist: "" };
+      return { ...bar, to: horizon, text: bar.look === "failure" ? "" : bar.text };
     });
+}
+
+function ticksOf(layout: Layout): number[] {
+  const { from, to } = layout.range;
+  const gap = tickGap(layout);
+  const ticks = [];
+  for (let time = Math.ceil(from / gap) * gap; time <= to; time += gap) ticks.push(time);
+  return ticks;
+}
+
+/** A part of an SVG cannot be sticky, so the style sheet shifts the axis by this distance. */
+function keepAxisInView({ currentTarget }: { currentTarget: HTMLElement }): void {
+  currentTarget.style.setProperty("--scrolled", `${currentTarget.scrollTop}px`);
+}
+
+function Axis({ layout }: { layout: Layout }) {
+  const decimals = Math.max(0, 6 - Math.floor(Math.log10(tickGap(layout))));
+  return (
+    <g class="ticks" aria-hidden="true">
+      <rect width={layout.width} height={AXIS - TEXT / 2} />
+      {ticksOf(layout).map((time) => {
+        const x = layout.x(time);
+        const anchor = x > layout.width - 28 ? "end" : x < 28 ? "start" : "middle";
+        return (
+          <text class="tick" x={x} y={12} text-anchor={anchor}>
+            {seconds(time, decimals)}
+          </text>
+        );
+      })}
+    </g>
+  );
 }
 
 /** Draws the parts of the timeline that do not depend on the cursor. */
 function Lanes({ layout, horizon }: { layout: Layout; horizon?: Signal<number> }) {
-  const { from, to } = layout.range;
-  const gap = tickGap(layout);
-  const decimals = Math.max(0, 6 - Math.floor(Math.log10(gap)));
-  const ticks = [];
-  for (let time = Math.ceil(from / gap) * gap; time <= to; time += gap) ticks.push(time);
   return (
     <g aria-hidden="true">
       <defs>
@@ -340,18 +370,9 @@ function Lanes({ layout, horizon }: { layout: Layout; horizon?: Signal<number> }
           <rect width={1.5} height={5} />
         </pattern>
       </defs>
-      {ticks.map((time) => {
-        const x = layout.x(time);
-        const anchor = x > layout.width - 28 ? "end" : x < 28 ? "start" : "middle";
-        return (
-          <>
-            <line class="grid" x1={x} x2={x} y1={AXIS} y2={layout.height} />
-            <text class="tick" x={x} y={12} text-anchor={anchor}>
-              {seconds(time, decimals)}
-            </text>
-          </>
-        );
-      })}
+      {ticksOf(layout).map((time) => (
+        <line class="grid" x1={layout.x(time)} x2={layout.x(time)} y1={AXIS} y2={layout.height} />
+      ))}
       {layout.rows.map(({ lane, y, height }) => {
         return (
           <>
@@ -458,14 +479,11 @@ interface ShapeProps {
 /**
  * The longest form of a bar's label that fits. A leader should not be identified by colour alone.
  */
-function labelOf({ look, text: message }: Bar, width: number): string {
+function labelOf({ look, text: message, gist }: Bar, width: number): string {
   const text = render(message);
-  // The first argument is the length of an outage, or the name of a leader.
-  const args = typeof message === "object" && "id" in message ? message.args : undefined;
-  const value = render(Object.values(args ?? {})[0] ?? "");
   const forms = look === "session" ? [] : [text];
-  if (["led", "stopped", "unexpected"].includes(look)) forms.push(value);
-  if (look === "led") forms.push(/\d*$/.exec(value)![0]);
+  if (gist) forms.push(gist);
+  if (gist && look === "led") forms.push(/\d*$/.exec(gist)![0]);
   if (["fault", "repair", "command"].includes(look) && width > 40) forms.push(fit(text, width));
   return forms.find((form) => textWidth(form) <= width) ?? "";
 }
@@ -477,7 +495,7 @@ function Shape({ bar, x, width, room, top, full, minimum, y, height }: ShapeProp
     bar.look === "session"
       ? { y: y + height - 4, height: 2 }
       : { y: top + full - tall, height: tall };
-  const isMark = bar.from === bar.to || bar.look === "fault";
+  const isMark = bar.from === bar.to || ["fault", "failure", "incident"].includes(bar.look);
   const isOutside = isMark && textWidth(render(bar.text)) + 10 > width && room - width > width;
   const text = labelOf(bar, (isOutside ? room - width : width) - 10);
   // A short bar's label is drawn above it, and no label crosses the min ISR line.

@@ -147,23 +147,9 @@ export function lostEntries(recording: Recording, ensemble: Ensemble, time: numb
   return missingFrom(kept, union(committed));
 }
 
-/** The acknowledged records that were lost up to `time`. */
-export function lostRecords(recording: Recording, partition: Partition, time: number): Span[] {
-  const losses = partition.losses.filter(({ at }) => at <= time);
-  if (losses.length === 0) return [];
-  // A loss has only offsets, at which other leaders may have written other records.
-  const acknowledged: Span[] = [];
-  for (const replica of partition.replicas) {
-    for (const end of periodEnds(replica.role, time, (role) => role?.[0] === true)) {
-      const offsets = [end, end + 1].map((at) => sampledAt(recording, replica.acknowledged, at));
-      acknowledged.push(...clip(toSpans(valueAt(replica.log, end)), 0, Math.max(...offsets)));
-    }
-  }
-  const lost = losses.flatMap(({ at, from, to }) => {
-    const newEpoch = valueAt(partition.state, at)?.epoch ?? 0;
-    return clip(acknowledged, from, to).filter(({ epoch }) => epoch !== null && epoch < newEpoch);
-  });
-  return union(lost);
+/** The acknowledged records that are lost at `time`, and have not come back. */
+export function lostRecords({ missing }: Partition, time: number): Span[] {
+  return toSpans(valueAt(missing, time));
 }
 
 /** The index of the broker that led in `epoch`, if it is known. */

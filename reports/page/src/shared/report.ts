@@ -5,6 +5,7 @@ import type {
   Bar,
   Column,
   Events,
+  Incident,
   Metrics,
   Report,
   Track,
@@ -18,6 +19,7 @@ export function decodeReport(report: Report): Report {
   const { recording } = report;
   addUp(recording.samples, 1);
   addUp(recording.events.at, 1);
+  addUp(recording.lost, 2);
   const open: unknown[] = [
     recording.servers,
     recording.ensembles,
@@ -50,6 +52,8 @@ const COLUMNS = new Set([
   "log_end",
   "high_watermark",
   "acknowledged",
+  "lost",
+  "came_back",
 ]);
 
 function addUp(numbers: number[], step: number): void {
@@ -116,12 +120,16 @@ export function causesOf({ recording: { events }, chains }: Report, event: numbe
   return [...found].sort((a, b) => a - b);
 }
 
+/** The incidents that last at `time`, the most harmful first. */
+export function incidentsAt({ incidents }: Report, time: number): Incident[] {
+  return incidents.filter(({ from, to }) => from <= time && time < (to ?? Infinity));
+}
+
 /** The start of the client's outage that is ongoing at `time`, if any. */
-export function stoppedSince(report: Report, operation: string, time: number): number | undefined {
-  const lane = report.lanes.find((lane) => lane.operation === operation);
-  const isOpen = (from: number, to: number) =>
-    from <= time && (time < to || to === report.recording.end);
-  return lane?.bars.find((bar) => isOutage(bar) && isOpen(bar.from, bar.to))?.from;
+export function stoppedSince(report: Report, client: string, time: number): number | undefined {
+  return incidentsAt(report, time).find(
+    ({ kind, waiter }) => kind === "outage" && waiter?.[0] === "node" && waiter[1] === client,
+  )?.from;
 }
 
 export function isMajority({ members, voters }: VoterSubset): boolean {

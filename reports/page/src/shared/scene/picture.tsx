@@ -14,6 +14,7 @@ import { steppedFlights } from "../stepping";
 import { bandsAt, type Band } from "./bands";
 import type { Flight } from "./flights";
 import { HeldMessages } from "./held";
+import { linesOf } from "./labels";
 import {
   cutsAt,
   fitLayout,
@@ -54,6 +55,9 @@ interface PictureProps {
   zoomMax: number;
   hidesLogs?: boolean;
   hands?: Hands;
+  /** The nodes that are stuck, and what a click on one does besides `hands`. */
+  waiting: string[];
+  onWaiting: (id: string) => void;
   onMessage: (flight: Flight) => void;
 }
 
@@ -85,6 +89,14 @@ export function Picture(props: PictureProps) {
   const bands = bandsAt(recording, time, places);
   const description = [...nodes.map(describe), ...bands.map((band) => band.label)].join("; ");
   const buttons = hands ? [...places.values()] : [];
+  const clickOf = ({ id }: Node): (() => void) | undefined => {
+    const isWaiting = props.waiting.includes(id);
+    if (!hands && !isWaiting) return undefined;
+    return () => {
+      if (isWaiting) props.onWaiting(id);
+      hands?.onNode(id);
+    };
+  };
   const moving = flights.filter((shown) => shown.isFeatured && screen < shown.end).length;
   return (
     <svg
@@ -92,7 +104,7 @@ export function Picture(props: PictureProps) {
       width={width}
       height={height * zoom}
       viewBox={`0 0 ${width / zoom} ${height}`}
-      role={hands ? "group" : "img"}
+      role={hands || nodes.some(clickOf) ? "group" : "img"}
       aria-label={hands ? undefined : description}
     >
       {layout.zones.map(({ name, x, width }) => (
@@ -110,7 +122,13 @@ export function Picture(props: PictureProps) {
         <BandView band={band} />
       ))}
       {nodes.map((node) => (
-        <NodeView key={node.id} node={node} place={places.get(node.id)!} hands={hands} />
+        <NodeView
+          key={node.id}
+          node={node}
+          place={places.get(node.id)!}
+          isSelected={hands && hands.selected === node.id}
+          onClick={clickOf(node)}
+        />
       ))}
       {bands.map((band) => (
         <BandLabel band={band} edges={[0, ...layout.tears, width / zoom]} />
@@ -192,30 +210,27 @@ function BandLabel({ band, edges }: { band: Band; edges: number[] }) {
 interface NodeProps {
   node: Node;
   place: Place;
-  hands?: Hands;
+  isSelected?: boolean;
+  onClick?: () => void;
 }
 
-function NodeView({ node, place, hands }: NodeProps) {
+function NodeView({ node, place, isSelected, onClick }: NodeProps) {
   const { id, tier, look, timer, count } = node;
   const radius = RADIUS[tier];
   const ring = radius + 7;
   const room = place.room - 6;
   const isAlarming = timer?.isAlarming || node.isNoteAlarming;
-  const role = look === "down" && tier !== "clients" ? t("state-down") : node.role;
-  const note = timer?.isAlarming ? timer.text : node.note;
+  const [first, second] = linesOf(node, room + 4);
   const textHeight = textHeightOf(node);
-  // A count or timer occupies the second line. The note then moves to the first line if it fits.
-  const both = `${role}, ${node.note}`;
-  const first = (count || timer?.isAlarming) && node.note && textWidth(both) <= room ? both : role;
   return (
     <g
       class={`node ${tier} is-${look} ${node.broker === undefined ? "" : brokerColour(node.broker)}`}
       transform={`translate(${place.x} ${place.y})`}
-      aria-pressed={hands && hands.selected === id}
-      {...(hands && asButton(undefined, () => hands.onNode(id)))}
+      aria-pressed={isSelected}
+      {...(onClick && asButton(undefined, onClick))}
     >
-      {hands && <title>{describe(node)}</title>}
-      {hands && (
+      {onClick && <title>{describe(node)}</title>}
+      {onClick && (
         <rect
           class="target"
           x={-ring}
@@ -253,7 +268,7 @@ function NodeView({ node, place, hands }: NodeProps) {
           />
         ) : (
           <text class={isAlarming ? "alarming" : ""} y={55}>
-            {fit(note ?? "", room + 4)}
+            {fit(second, room + 4)}
           </text>
         )}
         {node.logs.map((log, index) => (
