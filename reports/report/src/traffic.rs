@@ -99,6 +99,8 @@ pub struct MessageType {
     /// The protocol name of the message or, for a response, of its request: `Fetch`, `PROPOSAL`.
     pub name: &'static str,
     pub is_answer: bool,
+    /// Whether the message is the response to a [`MessageKind::AskPreVote`].
+    pub answers_pre_vote: bool,
     /// The error name, if the message is an error response.
     pub error: Option<String>,
     /// The line of a [`MessageKind::Text`].

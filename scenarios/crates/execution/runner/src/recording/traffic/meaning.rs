@@ -31,8 +31,15 @@ pub(super) struct Meaning {
 
 impl Meaning {
     pub fn new(kind: MessageKind, purpose: Purpose, name: &'static str) -> Self {
-        let message_type =
-            MessageType { kind, purpose, name, is_answer: false, error: None, text: None };
+        let message_type = MessageType {
+            kind,
+            purpose,
+            name,
+            is_answer: false,
+            answers_pre_vote: false,
+            error: None,
+            text: None,
+        };
         Self { message_type, number: None }
     }
 
@@ -47,7 +54,9 @@ impl Meaning {
 
     /// Creates a response to this request.
     pub fn answer(&self, kind: MessageKind) -> Self {
-        let message_type = MessageType { kind, is_answer: true, ..self.message_type.clone() };
+        let answers_pre_vote = self.message_type.kind == MessageKind::AskPreVote;
+        let message_type =
+            MessageType { kind, is_answer: true, answers_pre_vote, ..self.message_type.clone() };
         Self { message_type, number: None }
     }
 
