@@ -16,7 +16,7 @@ use render::document::{Document, Text};
 use report::run::Verdict;
 use report::style::Style;
 use scenario::client::Acks;
-use what_if::{FailureMode, Question, SourceCluster, TopicSpec, WholeRun};
+use what_if::{FailureMode, FileErrors, Question, SourceCluster, TopicSpec, WholeRun};
 
 use self::results::{Analysis, Page};
 use crate::ci_reports::{CiReports, JUnitArgs};
@@ -261,16 +261,15 @@ fn test_alerts(
     args.monitoring.test_alerts(rules, cluster, &cases, notes, unknowns)
 }
 
-/// Reports the errors that `check` finds. An analysis would describe a cluster that nobody wants.
 fn report_errors(
     args: &WhatIfArgs,
     source: &SourceCluster,
+    errors: &FileErrors<'_>,
     command: &str,
 ) -> Result<Exit, CommandError> {
     let render = |style: &Style| {
         let word = style.paint(report::style::Paint::Failure, "FAIL");
-        let errors =
-            source.cluster.errors().map(|error| inspect::text::render_finding(error, style));
+        let errors = errors.0.iter().map(|error| inspect::text::render_finding(error, style));
         format!(
             "{word}  the cluster files have errors, so no failure was simulated\n{}",
             String::from_iter(errors)
@@ -330,8 +329,8 @@ fn analyse(args: &WhatIfArgs) -> Result<Exit, CommandError> {
         command_line: format!("rehearsal {}", words.join(" ")),
     };
 
-    if source.cluster.errors().next().is_some() {
-        return report_errors(args, &source, &question.command_line);
+    if let Some(errors) = FileErrors::of(&source) {
+        return report_errors(args, &source, &errors, &question.command_line);
     }
 
     let needs_scenario = args.full || args.show || args.save.is_some();
