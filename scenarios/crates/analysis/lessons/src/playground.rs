@@ -7,9 +7,9 @@
 use std::path::PathBuf;
 
 use cluster::Cluster;
-use machine::{Duration, SortedSet};
-use report::run::Run;
-use runner::{Case, RunObserver};
+use machine::{Duration, Instant, SortedSet};
+use report::run::{InconclusiveKind, Run, Verdict};
+use runner::{Case, RunObserver, TrafficWindow};
 use scenario::action::ActionKind;
 use scenario::build::{self, Builder, ClientOperation, END, START, Step, client, consume, produce};
 use scenario::expect::Expectations;
@@ -114,6 +114,24 @@ impl Playground {
         Ok(Self { scenario, cluster, imported: Vec::new() })
     }
 
+    /// Like [`Self::of_cluster`], for a scenario that has only its `[cluster]` and `[hosts]` tables.
+    /// `imported` is the cluster of the files that it lists.
+    ///
+    /// # Errors
+    /// The tables are invalid, or list files although nothing was imported.
+    pub fn of_cluster_table(
+        tables: Scenario,
+        imported: Option<Cluster>,
+    ) -> Result<Self, ScenarioError> {
+        let path = &tables.source.file;
+        let cluster = tables.build_cluster(imported.clone()).ok_or_else(|| needs_files(path))?;
+        let load = Self::of_cluster(&[path.into()], Some(cluster))?.scenario;
+
+        let Scenario { mut cluster_section, hosts, source, .. } = tables;
+        cluster_section.topics.extend(load.cluster_section.topics.iter().cloned());
+        Self::of_imported(Scenario { cluster_section, hosts, source, ..load }, imported)
+    }
+
     /// Switches the cluster to another Kafka version and mode.
     ///
     /// # Errors
@@ -134,14 +152,22 @@ impl Playground {
     }
 
     pub(crate) fn new(scenario: Scenario) -> Result<Self, ScenarioError> {
+        Self::of_imported(scenario, None)
+    }
+
+    /// Takes a scenario, and the cluster of the files that it lists. No file is read.
+    ///
+    /// # Errors
+    /// The scenario is invalid for the cluster, or lists files although nothing was imported.
+    pub fn of_imported(
+        scenario: Scenario,
+        imported: Option<Cluster>,
+    ) -> Result<Self, ScenarioError> {
         reject_application(&scenario)?;
-        let path = &scenario.source.file;
-        if scenario.build_cluster(None).is_none() {
-            let help = "define the cluster in the scenario, or open it with `rehearsal ui`";
-            return Err(ScenarioError::in_file(path, "this scenario reads its cluster from files")
-                .with_help(help));
+        if imported.is_none() && scenario.build_cluster(None).is_none() {
+            return Err(needs_files(&scenario.source.file));
         }
-        let cluster = TargetCluster::FromScenario.resolve(&scenario)?;
+        let cluster = imported.map(TargetCluster::from).unwrap_or_default().resolve(&scenario)?;
         Ok(Self { scenario, cluster, imported: Vec::new() })
     }
 
@@ -155,10 +181,15 @@ impl Playground {
         seed: u64,
         observer: &mut RunObserver<'_>,
     ) -> Result<(Run, String), PlaygroundError> {
-        self.run_case(fork, seed, |case| case.run_with(observer))
+        let scenario = self.scenario_to_run(fork)?;
+        let run = Case::new(&scenario, &self.cluster, seed).run_with(observer);
+        let saved = record::record(&scenario, &self.cluster, &run, &self.imported);
+        Ok((run, record::saved_text(&saved)))
     }
 
-    /// Like [`Self::run`], but also records everything that an HTML report shows.
+    /// Runs a fork for the web UI, which shows its report and its verdict. Returns the run and the
+    /// scenario that replays it. Steps that the actions have made pointless do not count against
+    /// the verdict.
     ///
     /// # Errors
     /// The same as for [`Self::run`].
@@ -166,26 +197,43 @@ impl Playground {
         &self,
         fork: &Fork,
         seed: u64,
-        observer: RunObserver<'_>,
-    ) -> Result<(Run, String), PlaygroundError> {
-        self.run_case(fork, seed, |case| case.run_with(&mut observer.with_report(case.plan())))
+        traffic: TrafficWindow,
+        on_progress: &dyn Fn(Instant),
+    ) -> Result<(Run, Scenario), PlaygroundError> {
+        let execute = |scenario: &Scenario| {
+            let case = Case::new(scenario, &self.cluster, seed);
+            let mut on_progress = on_progress;
+            let observer = RunObserver {
+                traffic: Some(traffic),
+                on_progress: Some(&mut on_progress),
+                ..RunObserver::default()
+            };
+            case.run_with(&mut observer.with_report(case.plan()))
+        };
+        let mut scenario = self.scenario_to_run(fork)?;
+        let mut run = execute(&scenario);
+
+        if let Some((first_action, _)) = fork.actions.first()
+            && let Some(relaxed) = relax_steps(&scenario, &run, *first_action)
+            && relaxed.check(&self.cluster).is_empty()
+        {
+            let again = execute(&relaxed);
+            // Only the verdict may change, because the user has seen the events.
+            if again.fingerprint == run.fingerprint {
+                (scenario, run) = (relaxed, again);
+            }
+        }
+        let saved = record::record(&scenario, &self.cluster, &run, &self.imported);
+        Ok((run, saved))
     }
 
-    fn run_case(
-        &self,
-        fork: &Fork,
-        seed: u64,
-        run: impl FnOnce(&Case<'_>) -> Run,
-    ) -> Result<(Run, String), PlaygroundError> {
+    fn scenario_to_run(&self, fork: &Fork) -> Result<Scenario, PlaygroundError> {
         let mut scenario = self.scenario_with(fork)?;
         if !fork.actions.is_empty() || fork.extra_minutes > 0 {
             // The user has asked for another run than the saved one.
             scenario.fingerprint = None;
         }
-        let run = run(&Case::new(&scenario, &self.cluster, seed));
-        let file =
-            record::saved_text(&record::record(&scenario, &self.cluster, &run, &self.imported));
-        Ok((run, file))
+        Ok(scenario)
     }
 
     pub(crate) fn scenario_with(&self, fork: &Fork) -> Result<Scenario, PlaygroundError> {
@@ -302,6 +350,34 @@ fn by_hand(step: Step, at: Duration) -> Step {
     step.at(at).best_effort(true)
 }
 
+/// The user's actions can make scripted steps pointless, such as the start of a node that the user
+/// has already started. If that is why `run` is inconclusive, returns the scenario with best-effort
+/// steps, and without those that never fired.
+fn relax_steps(scenario: &Scenario, run: &Run, first_action_micros: u64) -> Option<Scenario> {
+    use InconclusiveKind::{
+        RollUnfinished, StepFailed, StepHadNoEffect, StepIncomplete, StepNotExecuted,
+    };
+    let about_steps =
+        [RollUnfinished, StepFailed, StepHadNoEffect, StepIncomplete, StepNotExecuted];
+    let mut reasons = run.inconclusive_reasons.iter();
+    if run.verdict != Verdict::Inconclusive || !reasons.any(|it| about_steps.contains(&it.kind)) {
+        return None;
+    }
+
+    let mut relaxed = scenario.clone();
+    relaxed.steps.retain(|step| run.steps.iter().any(|executed| executed.id == *step.id));
+    for step in &mut relaxed.steps {
+        let idle = run.steps.iter().find(|it| it.id == *step.id && !it.had_effect());
+        step.is_best_effort |= match idle {
+            // An earlier one is a mistake in the scenario, which no action excuses.
+            Some(idle) => idle.at.as_micros() >= first_action_micros.into(),
+            // A best-effort step would not wait for a stopping process before it starts it.
+            None => !matches!(step.action.kind, ActionKind::Start | ActionKind::Stop),
+        };
+    }
+    Some(relaxed)
+}
+
 /// Keeps steps such as `end - 5s` at their times when the run gets longer.
 fn pin_steps(scenario: &mut Scenario) {
     let end = scenario.duration.as_micros();
@@ -325,7 +401,7 @@ fn pin_steps(scenario: &mut Scenario) {
 }
 
 /// Removes the author's expectations, which do not apply to a modified run. Only the allowed losses
-/// are kept.
+/// and known issues are kept.
 fn without_expectations(mut scenario: Scenario) -> Result<Scenario, ScenarioError> {
     for step in &mut scenario.steps {
         if let ActionKind::Admin(admin) = &mut step.action.kind
@@ -337,10 +413,10 @@ fn without_expectations(mut scenario: Scenario) -> Result<Scenario, ScenarioErro
         }
     }
 
-    let Expectations { allowed_losses, allows_metadata_loss, .. } =
+    let Expectations { allowed_losses, allows_metadata_loss, known, .. } =
         std::mem::take(&mut scenario.expect);
     scenario.expect =
-        Expectations { allowed_losses, allows_metadata_loss, ..Expectations::default() };
+        Expectations { allowed_losses, allows_metadata_loss, known, ..Expectations::default() };
 
     // A student may leave the cluster broken at the end.
     let mut works = SortedSet::new();
@@ -356,6 +432,11 @@ fn without_expectations(mut scenario: Scenario) -> Result<Scenario, ScenarioErro
             builder.expect(build::outage(ClientOperation::new(work, "*")).may_begin(START..=END));
     }
     builder.try_into()
+}
+
+fn needs_files(path: &str) -> ScenarioError {
+    let help = "add those files too, or open the scenario with `rehearsal ui`";
+    ScenarioError::in_file(path, "this scenario reads its cluster from files").with_help(help)
 }
 
 /// Rejects scenarios with an `[application]`, because shared links and lessons must not be able to

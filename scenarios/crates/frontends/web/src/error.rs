@@ -23,6 +23,8 @@ pub(crate) enum RequestError {
     NothingServed,
     #[error("this is too large for the web UI")]
     TooLarge,
+    #[error("with their secrets masked, the files would have other errors")]
+    MaskChangesErrors,
 }
 
 impl RequestError {
@@ -35,6 +37,7 @@ impl RequestError {
             Self::Playground(error) => error.help(),
             Self::WhatIf(error) => error.help(),
             Self::TooLarge => Some("run it with the `rehearsal` command instead".to_owned()),
+            Self::MaskChangesErrors => Some("fix the errors in the files first".to_owned()),
             Self::Malformed(_) | Self::InvalidSeed(_) | Self::NothingServed => None,
         };
         Style::default().error(&self.to_string(), help.as_deref()).trim_end().to_owned()

@@ -8,10 +8,13 @@
 //! and runs it from the start, and the UI animates the result.
 
 mod error;
+mod own_files;
 
-use std::path::PathBuf;
+use std::path::{PathBuf, absolute};
 
-use import::{Source, essentials, import_sources};
+use cluster::Cluster;
+use cluster::shell::quote;
+use import::Source;
 use lessons::playground::{Fork, Playground};
 use lessons::puzzle::{Puzzle, PuzzleServer};
 use lessons::{Lesson, LessonSource};
@@ -23,9 +26,9 @@ use runner::{RunObserver, TrafficWindow};
 use scenario::{ScenarioError, record};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use what_if::{Question, ToleranceAnalyzer, ToleranceOptions, WhatIfError};
 
 use error::RequestError;
+use own_files::OwnFiles;
 
 /// The maximum response size. A larger response would block the browser for seconds.
 const RESPONSE_BYTES_MAX: usize = 24 << 20;
@@ -208,15 +211,8 @@ impl Backend {
                 Ok(json!(Lesson::parse(&lesson)?.grade(&options, &fork, default_seed)?))
             }
             UiRequest::Grade { puzzle, fork } => Ok(json!(Puzzle::parse(&puzzle)?.grade(&fork)?)),
-            UiRequest::WhatIf(files) => Ok(json!({ "page": what_if_page(&files, progress)? })),
-            UiRequest::Mask(files) => match &files[..] {
-                [Source { name, text }] if name.ends_with(".toml") => {
-                    let Playground { scenario, cluster, .. } = Playground::of_scenario(text, name)?;
-                    let text = record::without_secrets(&scenario, &cluster).to_toml();
-                    Ok(json!([Source { name: name.clone(), text }]))
-                }
-                _ => essentials(&files).map(|files| json!(files)).ok_or(RequestError::TooLarge),
-            },
+            UiRequest::WhatIf(files) => OwnFiles::sort(files)?.analyse(progress),
+            UiRequest::Mask(files) => Ok(json!(OwnFiles::sort(files)?.masked()?)),
             UiRequest::Picture(source) => {
                 let mut observer = RunObserver { builds_recording: true, ..RunObserver::default() };
                 let playground = Playground::of_scenario(&source, "library")?;
@@ -236,24 +232,32 @@ impl Backend {
         progress: OnProgress<'_>,
     ) -> Result<Value, RequestError> {
         let is_served = matches!(subject, PageSubject::Served);
-        let playground = self.playground(subject)?;
+        let (playground, dropped) = self.playground(subject)?;
         let seed = seed.or(playground.scenario.seed).or(self.seed).unwrap_or(1);
 
         let minutes = fork.extra_minutes as f64;
         let length = playground.scenario.duration.as_micros() as f64 + minutes * MICROS_PER_MINUTE;
-        let mut on_progress = |now: Instant| progress(now.as_micros() as f64 / length);
-        let observer = RunObserver {
-            traffic: Some(traffic),
-            on_progress: Some(&mut on_progress),
-            ..RunObserver::default()
-        };
-        let (run, scenario) = playground.run_with_report(fork, seed, observer)?;
+        let on_progress = |now: Instant| progress(now.as_micros() as f64 / length);
+        let (run, mut saved) = playground.run_with_report(fork, seed, traffic, &on_progress)?;
+        if !dropped.is_empty() {
+            // The page exports these files next to the scenario.
+            saved.cluster_section.import_from(dropped.clone());
+        }
+        let scenario = record::saved_text(&saved);
 
         let name = &playground.scenario.name.value;
         let mut command = vec![format!("rehearsal run {name}.toml")];
+        let mut readable = Vec::new();
         if is_served {
             command.extend(self.options.iter().cloned());
+            readable = directories_of(&playground.cluster);
         }
+        for directory in &readable {
+            command.push(format!("--allow-read {}", quote(&directory.to_string_lossy())));
+        }
+        let steps = run.steps.iter().enumerate();
+        let idle_steps =
+            Vec::from_iter(steps.filter(|(_, step)| !step.had_effect()).map(|(index, _)| index));
         Ok(json!({
             "name": name,
             "seed": seed.to_string(),
@@ -262,51 +266,44 @@ impl Backend {
             "violations": run.violations,
             "inconclusive_reasons": run.inconclusive_reasons,
             "saved_run": run.saved_run,
+            "idle_steps": idle_steps,
             "fingerprint": run.fingerprint,
             "command": command.join(" "),
-            "test": record::rust_test(name, &scenario),
+            "test": record::rust_test_of_results(&run, &scenario, &readable),
             "scenario": scenario,
+            "files": dropped,
         }))
     }
 
-    fn playground(&self, subject: PageSubject) -> Result<Playground, RequestError> {
-        Ok(match subject {
+    /// Also returns the names of the dropped files from which the cluster was imported.
+    fn playground(&self, subject: PageSubject) -> Result<(Playground, Vec<String>), RequestError> {
+        let playground = match subject {
             PageSubject::Served => self.served.clone().ok_or(RequestError::NothingServed)?,
             PageSubject::Scenario(source) => Playground::of_scenario(&source, "scenario.toml")?,
-            PageSubject::Files(files) => match &files[..] {
-                [Source { name, text }] if name.ends_with(".toml") => {
-                    Playground::of_scenario(text, name)?
-                }
-                _ => {
-                    let names: Vec<_> =
-                        files.iter().map(|file| PathBuf::from(&file.name)).collect();
-                    let cluster = import_sources(&files).map_err(ScenarioError::from)?;
-                    Playground::of_cluster(&names, Some(cluster))?
-                }
-            },
+            PageSubject::Files(files) => {
+                let files = OwnFiles::sort(files)?;
+                return Ok((files.playground()?, files.cluster_file_names()));
+            }
             PageSubject::Challenge { lesson, options } => {
                 Lesson::parse(&lesson)?.challenge_with(&options)?
             }
             PageSubject::Puzzle { source, server } => Puzzle::parse(&source)?.playground(server),
-        })
+        };
+        Ok((playground, Vec::new()))
     }
 }
 
-fn what_if_page(files: &[Source], progress: OnProgress<'_>) -> Result<String, WhatIfError> {
-    let source = what_if::source_of_files(files)?;
-    let names: Vec<_> = files.iter().map(|file| &*file.name).collect();
-    let question = Question {
-        acks: source.written_acks().unwrap_or_default(),
-        seeds: what_if::TOLERANCE_SEEDS,
-        command_line: format!("rehearsal what-if {}", names.join(" ")),
-        ..Question::default()
-    };
-    let options = ToleranceOptions::default();
-    let on_progress = |done, all| progress(done as f64 / all as f64);
-    let mut analyzer = ToleranceAnalyzer::new(&question, &options, &on_progress);
-    let mut tolerance = analyzer.tolerance(&source)?;
-    analyzer.add_fixes(&source, &mut tolerance)?;
-    Ok(analyzer.page(&source, &tolerance)?.to_page(what_if::matrix::TITLE))
+/// The outermost directories with the files of a cluster. A downloaded scenario is outside their
+/// project, so it may read them only with permission.
+fn directories_of(cluster: &Cluster) -> Vec<PathBuf> {
+    let files = cluster.source_files.iter().flat_map(absolute);
+    let mut directories = Vec::from_iter(files.filter_map(|file| file.parent().map(PathBuf::from)));
+    directories.sort();
+    directories.dedup_by(|inner, outer| {
+        // A path that continues with `..` only seems to be inside.
+        inner.strip_prefix(outer).is_ok_and(|rest| rest.iter().all(|part| part != ".."))
+    });
+    directories
 }
 
 fn page_data(run: &Run) -> Result<PageData<'_>, RequestError> {

@@ -53,6 +53,7 @@ mod terraform;
 mod tool_output;
 mod topic_commands;
 mod topics;
+mod unrelated_files;
 mod weaknesses;
 pub mod yaml;
 mod yaml_syntax;
@@ -83,6 +84,7 @@ pub use essentials::essentials;
 pub use importer::join_names;
 pub use kubernetes::is_reserved_by_strimzi;
 pub use tool_output::VOTER_SILENCE_MS;
+pub use unrelated_files::is_unrelated;
 
 /// A cluster's files also configure other programs, so an undecodable byte is an error only in a
 /// value that the simulation uses.

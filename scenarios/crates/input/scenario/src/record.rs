@@ -13,7 +13,6 @@ use crate::cluster::kafka_variant::KafkaVariant;
 use crate::cluster::section::{ServerLists, ServerSource};
 use crate::expect::Expectations;
 use crate::model::SavedBy;
-use crate::syntax::table_reader::toml_string;
 use crate::target_cluster::cluster_files;
 use crate::{Scenario, ScenarioError};
 
@@ -177,17 +176,63 @@ pub fn without_secrets(original: &Scenario, cluster: &Cluster) -> Scenario {
     scenario
 }
 
-/// Generates a Rust test that replays a saved run. The `replay_` prefix makes names such as
-/// `3-zones` and `loop` valid identifiers.
+/// Generates a Rust test that replays a saved run, and requires it to pass.
 pub fn rust_test(name: &str, text: &str) -> String {
+    test_function(name, text, "    scenario.expect(\"the scenario is valid\").assert_holds();\n")
+}
+
+/// Generates a Rust test that replays `run` from its saved `text`, and asserts the same verdict,
+/// outages, loss and fingerprint. The cluster's files may be in the `readable` directories.
+pub fn rust_test_of_results(run: &Run, text: &str, readable: &[PathBuf]) -> String {
+    let Run { scenario: name, seed, fingerprint, impact, .. } = run;
+    let (verdict, lost) = (run.verdict, impact.lost_records());
+    let permissions = String::from_iter(
+        readable
+            .iter()
+            .map(|directory| format!("\n        .allow_read({:?})", directory.to_string_lossy())),
+    );
+    let outages = String::from_iter(impact.incidents().filter_map(|incident| {
+        let from = incident.period.from.as_millis();
+        let to = incident.period.to.map(|to| to.as_millis());
+        Some(format!("        ({:?}, {from}, {to:?}),\n", incident.unavailable?))
+    }));
+    // The fingerprint is compared last, because the other assertions say what has changed.
+    let body = format!(
+        r#"    let runs = scenario
+        .expect("the scenario is valid"){permissions}
+        .run_unchecked()
+        .expect("the cluster is valid");
+    let run = runs.iter().find(|run| run.seed == {seed}).expect("the seed is not overridden");
+    assert_eq!(run.verdict, rehearsal::Verdict::{verdict:?}, "the verdict of {{run:?}}");
+
+    // What was unavailable, from when until when, in ms. `None` is the end of the run.
+    let expected: &[(&str, u128, Option<u128>)] = &[
+{outages}    ];
+    let incidents = Vec::from_iter(run.impact.incidents());
+    let outages = Vec::from_iter(incidents.iter().filter_map(|incident| {{
+        let to = incident.period.to.map(|to| to.as_millis());
+        Some((incident.unavailable.as_deref()?, incident.period.from.as_millis(), to))
+    }}));
+    assert_eq!(outages, expected, "the outages");
+    assert_eq!(run.impact.lost_records(), {lost}, "the lost records");
+    assert_eq!(run.fingerprint, {fingerprint:?}, "the fingerprint");
+"#
+    );
+    test_function(name, text, &body)
+}
+
+/// A test that parses `text` into `scenario`, and continues with `body`. The `replay_` prefix makes
+/// names such as `3-zones` and `loop` valid identifiers.
+fn test_function(name: &str, text: &str, body: &str) -> String {
     let name: String = name
         .chars()
         .map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '_' })
         .collect();
-    let quoted = if text.contains("\"#") { toml_string(text) } else { format!("r#\"\n{text}\"#") };
+    let quoted =
+        if text.contains("\"#") { format!("{text:?}") } else { format!("r#\"\n{text}\"#") };
     format!(
-        "#[test]\nfn replay_{}() {{\n    let scenario = rehearsal::Scenario::parse({quoted});\n    \
-         scenario.expect(\"the scenario is valid\").assert_holds();\n}}\n",
+        "#[test]\nfn replay_{}() {{\n    let scenario = rehearsal::Scenario::parse({quoted});\n\
+         {body}}}\n",
         name.to_ascii_lowercase()
     )
 }
