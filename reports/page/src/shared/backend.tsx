@@ -65,13 +65,14 @@ let queue: Promise<unknown> = Promise.resolve();
 
 async function askServer(request: string, signal: AbortSignal): Promise<string> {
   const address = (name: string) => location.pathname.replace(/\/?$/, `/${name}`);
-  const stop = () => fetch(address("cancel"), { method: "POST", keepalive: true });
+  // Other tabs share the server, so a cancellation names its request.
+  const post = { method: "POST", headers: { "Request-Id": crypto.randomUUID() } };
+  const stop = () => fetch(address("cancel"), { ...post, keepalive: true });
   onpagehide = stop;
   try {
-    return await (await fetch(address("ask"), { method: "POST", body: request, signal })).text();
+    return await (await fetch(address("ask"), { ...post, body: request, signal })).text();
   } finally {
     onpagehide = null;
-    // Wait for the cancellation to finish. Otherwise it would also cancel the next request.
     if (signal.aborted) await stop();
   }
 }

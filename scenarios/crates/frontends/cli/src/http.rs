@@ -25,8 +25,8 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
-/// The maximum size of a request body.
-const BODY_BYTES_MAX: usize = 1 << 20;
+/// The default for the maximum size of a request body, in MiB.
+const BODY_MIB_MAX: usize = 1;
 /// The backoff after a failed `accept`, for example when file descriptors are exhausted.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
@@ -37,6 +37,8 @@ pub struct AuthorizedRequest {
     pub method: String,
     /// The path after `/TOKEN/`, without the query string.
     pub path: String,
+    /// The `Request-Id` header, by which a client refers to its request later.
+    pub id: Option<String>,
     pub body: Bytes,
 }
 
@@ -69,6 +71,7 @@ pub struct HttpServer {
     address: SocketAddr,
     /// `None` for a public server.
     token: Option<Arc<str>>,
+    body_mib_max: usize,
 }
 
 impl HttpServer {
@@ -84,7 +87,17 @@ impl HttpServer {
     pub fn bind_public(host: Ipv4Addr, port: u16) -> io::Result<Self> {
         let listener = std::net::TcpListener::bind((host, port))?;
         listener.set_nonblocking(true)?;
-        Ok(Self { address: listener.local_addr()?, listener, token: None })
+        Ok(Self {
+            address: listener.local_addr()?,
+            listener,
+            token: None,
+            body_mib_max: BODY_MIB_MAX,
+        })
+    }
+
+    /// Sets the maximum size of a request body, in MiB.
+    pub fn with_body_limit(self, body_mib_max: usize) -> Self {
+        Self { body_mib_max, ..self }
     }
 
     pub fn address(&self) -> SocketAddr {
@@ -108,6 +121,7 @@ impl HttpServer {
 
     async fn accept(self, handler: Handler) -> io::Result<Infallible> {
         let listener = TcpListener::from_std(self.listener)?;
+        let body_mib_max = self.body_mib_max;
         loop {
             let Ok((stream, _)) = listener.accept().await else {
                 tokio::time::sleep(ACCEPT_BACKOFF).await;
@@ -116,7 +130,7 @@ impl HttpServer {
             let token = self.token.clone();
             let handler = handler.clone();
             let service = service_fn(move |request| {
-                let response = handle(request, token.clone(), handler.clone());
+                let response = handle(request, token.clone(), body_mib_max, handler.clone());
                 async { encode(response.await) }
             });
             // Setting a timer makes hyper close a connection that sends no request within 30 s.
@@ -134,6 +148,7 @@ fn runtime() -> io::Result<Runtime> {
 async fn handle(
     request: hyper::Request<Incoming>,
     token: Option<Arc<str>>,
+    body_mib_max: usize,
     handler: Handler,
 ) -> Response {
     let (head, body) = request.into_parts();
@@ -149,12 +164,14 @@ async fn handle(
         return Response::error(403, "invalid token: use the full URL that rehearsal printed");
     };
 
-    let Ok(body) = Limited::new(body, BODY_BYTES_MAX).collect().await else {
-        return Response::error(413, "the request body is incomplete or larger than 1 MiB");
+    let Ok(body) = Limited::new(body, body_mib_max << 20).collect().await else {
+        let message = format!("the request body is incomplete or larger than {body_mib_max} MiB");
+        return Response::error(413, &message);
     };
     let request = AuthorizedRequest {
         method: head.method.to_string(),
         path: path.to_owned(),
+        id: head.headers.get("request-id").and_then(|id| id.to_str().ok()).map(str::to_owned),
         body: body.to_bytes(),
     };
     // Handlers may block, which must not hold up other connections.

@@ -4,12 +4,13 @@
 use std::panic::{self, AssertUnwindSafe};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard};
 
 use clap::{Args, ValueHint};
 use clap_complete::engine::ArgValueCompleter;
 use lessons::LessonSource;
 use lessons::playground::Playground;
+use machine::SortedSet;
 use scenario::kafka_variant::KafkaVariant;
 use web::{Backend, Contents};
 
@@ -24,6 +25,8 @@ use crate::terminal::{self, Exit};
 /// The preferred port. Browsers store the language and lesson progress per origin, so a stable port
 /// preserves them.
 const DEFAULT_PORT: u16 = 9092 + 2181;
+/// The maximum size of a request. The page accepts files of 64 MiB, which grow when sent as JSON.
+const REQUEST_MIB_MAX: usize = 256;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -69,10 +72,8 @@ pub fn ui(args: &UiArgs) -> Exit {
     exit_of(load(args).and_then(|playground| {
         let options = args.target.import.without_secrets(&playground.cluster).words();
         let UiArgs { files, seed, target, .. } = args;
-        let is_default = files.is_empty()
-            && target.files().is_empty()
-            && target.kafka_versions.is_empty()
-            && seed.is_none();
+        let is_default =
+            files.is_empty() && target.files().is_empty() && target.kafka_versions.is_empty();
         let served = if is_default { None } else { Some(playground) };
         let backend = Backend { starts_in_playground: true, served, options, seed: *seed };
         args.server.serve(backend, library::lessons(), library::puzzles())
@@ -110,11 +111,11 @@ impl ServerArgs {
     ) -> Result<Exit, CommandError> {
         let contents = Contents { lessons, puzzles, library: library::sources(), simulator: None };
         let page = backend.page(&contents)?;
-        let cancellations = AtomicU64::new(0);
+        let cancellations = Cancellations::default();
         let handler = move |request: &AuthorizedRequest| match (&*request.method, &*request.path) {
             ("GET", "") => Response::ok("text/html; charset=utf-8", page.clone()),
-            ("POST", "ask") => respond(&backend, &request.body, &cancellations),
-            ("POST", "cancel") => Response::json(&cancellations.fetch_add(1, Ordering::Relaxed)),
+            ("POST", "ask") => respond(&backend, request, &cancellations),
+            ("POST", "cancel") => Response::json(&cancellations.add(request)),
             _ => Response::error(404, "not found"),
         };
 
@@ -122,7 +123,7 @@ impl ServerArgs {
             Some(port) => HttpServer::bind(port),
             None => HttpServer::bind(DEFAULT_PORT).or_else(|_| HttpServer::bind(0)),
         };
-        let server = server.map_err(CommandError::Listen)?;
+        let server = server.map_err(CommandError::Listen)?.with_body_limit(REQUEST_MIB_MAX);
         let url = server.url();
         let serving = server.spawn(handler);
 
@@ -141,19 +142,50 @@ impl ServerArgs {
     }
 }
 
-/// Handles a simulation request. Aborts as soon as the web UI cancels its pending requests.
-fn respond(backend: &Backend, request: &[u8], cancellations: &AtomicU64) -> Response {
-    let before = cancellations.load(Ordering::Relaxed);
-    let is_cancelled = || cancellations.load(Ordering::Relaxed) != before;
+/// The ids of the requests that were cancelled and have not ended yet. All tabs share the server,
+/// and a cancellation may overtake its request.
+#[derive(Default)]
+struct Cancellations(Mutex<SortedSet<String>>);
+
+impl Cancellations {
+    fn ids(&self) -> MutexGuard<'_, SortedSet<String>> {
+        self.0.lock().expect("nothing panics while it holds the lock")
+    }
+
+    /// Cancels the request that has the same id as `cancellation`. Returns whether there is an id.
+    fn add(&self, cancellation: &AuthorizedRequest) -> bool {
+        self.ids().extend(cancellation.id.clone());
+        cancellation.id.is_some()
+    }
+
+    fn includes(&self, request: &AuthorizedRequest) -> bool {
+        request.id.as_ref().is_some_and(|id| self.ids().contains(id))
+    }
+
+    /// Forgets a request that has ended. Returns whether it was cancelled.
+    fn remove(&self, request: &AuthorizedRequest) -> bool {
+        request.id.as_ref().is_some_and(|id| self.ids().remove(id))
+    }
+}
+
+/// Handles a simulation request. Aborts as soon as the web UI cancels it.
+fn respond(
+    backend: &Backend,
+    request: &AuthorizedRequest,
+    cancellations: &Cancellations,
+) -> Response {
     let progress = |_| {
-        if is_cancelled() {
+        if cancellations.includes(request) {
             // Unwind to abort the simulation. Unlike `panic!`, this prints nothing.
             panic::resume_unwind(Box::new(()));
         }
     };
-    let response = panic::catch_unwind(AssertUnwindSafe(|| backend.handle(request, &progress)));
+    let handle = || backend.handle(&request.body, &progress);
+    let response = panic::catch_unwind(AssertUnwindSafe(handle));
+    if cancellations.remove(request) {
+        return Response::error(409, "cancelled");
+    }
     match response {
-        _ if is_cancelled() => Response::error(409, "cancelled"),
         Ok(response) => Response::ok("application/json", response),
         Err(cause) => panic::resume_unwind(cause),
     }
