@@ -1,6 +1,7 @@
 import { expect, type Page } from "@playwright/test";
 
 import { rehearsal } from "../scripts/programs.mjs";
+import { encodeLink, linkTo } from "../src/shared/link";
 import { button, DEVICES, downloaded, expectToFit, testOf } from "./served";
 
 const test = testOf("ui", "--kafka-version", "2.5-zookeeper");
@@ -28,16 +29,16 @@ for (const [device, press] of Object.entries(DEVICES)) {
     };
     const later = () => (device === "mouse" ? press(button(page, "+10 s")) : wait(page, 1));
     await later();
-    await expect(status).toHaveText("No client is affected.");
+    await expect(status).toHaveText("No client has an outage.");
     const leader = await kill(LEADER);
     await later();
-    await expect(status).toContainText("Outage: produce(p1)");
+    await expect(status).toHaveText("Outage: consume(c1) and produce(p1).");
     // Later events are already computed, but hidden.
     await expect(page.locator(".events")).not.toContainText("expires the session");
     await later();
     await later();
     await expect(page.locator(".events")).toContainText("expires the session");
-    await expect(status).toHaveText("No client is affected.");
+    await expect(status).toHaveText("No client has an outage.");
 
     await press(button(page, "Go back"));
     const follower = await kill(FOLLOWER);
@@ -132,11 +133,28 @@ test("cancelling a run also stops it on the server", async ({ page }) => {
     clients = [{ id = "a", write = { path = "/a", every = "1ms" } }]`;
   const run = { subject: { scenario }, fork: { extra_minutes: 0, actions: [] }, traffic_from: 0 };
   const address = (name: string) => new URL(name, page.url()).href;
-  let status: number | undefined;
-  page.request
-    .post(address("ask"), { data: { run }, timeout: 0 })
-    .then((answer) => (status = answer.status()));
-  await expect.poll(async () => (await page.request.post(address("cancel")), status)).toBe(409);
+  const headers = { "Request-Id": "endless" };
+  const answer = page.request.post(address("ask"), { data: { run }, headers, timeout: 0 });
+  await page.request.post(address("cancel"), { headers });
+  expect((await answer).status()).toBe(409);
+});
+
+test("leaving a loading run does not cancel the request of another tab", async ({ page }) => {
+  const scenarioOf = (duration: string) => `name = "long"
+    duration = "${duration}"
+    cluster.zookeeper = 3
+    clients = [{ id = "a", write = { path = "/a", every = "10ms" } }]`;
+  const load = async (tab: Page, duration: string) => {
+    const link = await encodeLink(linkTo({ scenario: scenarioOf(duration) }));
+    const sent = tab.waitForRequest((request) => !!request.postData()?.includes(duration));
+    await tab.goto(new URL(link, page.url()).href);
+    await sent;
+  };
+  const other = await page.context().newPage();
+  await load(other, "20h");
+  await load(page, "200s");
+  await other.evaluate(() => (location.hash = "#library"));
+  await expect(page.locator(".about")).toContainText("long");
 });
 
 test("an unreachable server is reported", async ({ page }) => {

@@ -134,18 +134,6 @@ LEAK"""`;
   await expect(page.locator("dialog pre").first()).not.toContainText("LEAK");
 });
 
-test("a run of a pasted file can be replayed on the command line", async ({ page }, info) => {
-  const text = readFileSync(join(import.meta.dirname, "strimzi.yaml"), "utf8");
-  await follow(page, linkOf(runOf({ files: [{ name: "pasted", text }] })));
-  await button(page, "Share").click();
-  for (const name of ["Download the scenario", "pasted"]) {
-    const [file] = await Promise.all([page.waitForEvent("download"), button(page, name).click()]);
-    await file.saveAs(info.outputPath(file.suggestedFilename()));
-  }
-  const run = JSON.parse(rehearsal(["run", info.outputPath("playground.toml"), "--json"]));
-  await expect(page.getByRole("dialog")).toContainText(run.fingerprint);
-});
-
 test("files with the same name are paired in order", async ({ page }) => {
   const directory = join(root, "scenarios/clusters/ansible-three");
   const paths = readdirSync(directory, { recursive: true, encoding: "utf8" }).sort();

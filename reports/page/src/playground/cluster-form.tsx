@@ -3,8 +3,12 @@
 import type { Subject } from "../shared/backend";
 import { t } from "../shared/language";
 import { encodeLink, linkTo } from "../shared/link";
+import { active, hasActions } from "./forks";
 
-/** The first line of a scenario that these controls wrote. The settings follow as a URL query. */
+/**
+ * The first line of a scenario that these controls wrote. The chosen settings follow as a URL query,
+ * so that a value which the other settings make impossible returns once they allow it again.
+ */
 const HEADER = "# Playground settings: ";
 
 const DEFAULTS = {
@@ -42,10 +46,9 @@ function limited(wanted: Partial<Settings>): Settings {
 }
 
 export function subjectWith(wanted: Partial<Settings> = {}): Subject {
-  const settings = limited(wanted);
-  const { version, voters, brokers, replicas, minimum, acks } = settings;
+  const { version, voters, brokers, replicas, minimum, acks } = limited(wanted);
   const [number, mode] = version.split("-");
-  const scenario = `${HEADER}${new URLSearchParams(settings)}
+  const scenario = `${HEADER}${new URLSearchParams({ ...DEFAULTS, ...wanted })}
 name = "playground"
 duration = "2m"
 clients = [
@@ -67,9 +70,15 @@ export function ClusterForm({ subject }: { subject: Subject }) {
   const line =
     typeof subject === "object" && "scenario" in subject && subject.scenario.split("\n")[0];
   if (!line || !line.startsWith(HEADER)) return null;
-  const settings = limited(Object.fromEntries(new URLSearchParams(line.slice(HEADER.length))));
-  const change = async (name: keyof Settings, value: string) => {
-    location.hash = await encodeLink(linkTo(subjectWith({ ...settings, [name]: value })));
+  const wanted = Object.fromEntries(new URLSearchParams(line.slice(HEADER.length)));
+  const settings = limited(wanted);
+  const change = async (name: keyof Settings, select: HTMLSelectElement): Promise<void> => {
+    if (hasActions() && !confirm(t("form-discard-runs"))) {
+      select.value = settings[name];
+      return;
+    }
+    const link = linkTo(subjectWith({ ...wanted, [name]: select.value }));
+    location.hash = await encodeLink({ ...link, seed: active.value.seed });
   };
   const mode = settings.version.split("-")[1]!;
   const labels = {
@@ -85,10 +94,7 @@ export function ClusterForm({ subject }: { subject: Subject }) {
       {NAMES.map((name) => (
         <label>
           {labels[name]}{" "}
-          <select
-            value={settings[name]}
-            onChange={(event) => change(name, event.currentTarget.value)}
-          >
+          <select value={settings[name]} onChange={(event) => change(name, event.currentTarget)}>
             {CHOICES[name](settings).map((choice) => (
               <option>{choice}</option>
             ))}

@@ -1,22 +1,22 @@
 // Manual playground controls: node faults, link faults and client actions.
 
-import { computed, signal, useSignal } from "@preact/signals";
+import { signal, useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 
 import type { Action } from "../shared/backend";
 import { Cluster } from "../report/cluster";
-import { act, active, goBack } from "./forks";
+import { act, active, goBack, isInPast } from "./forks";
 import { useKeys } from "../shared/keys";
 import { modeOf, t, type Phrase } from "../shared/language";
 import { Messages, offerMessage } from "./messages";
 import { isWaiting } from "../shared/playback";
 import { seconds, valueAt } from "../shared/report";
+import { hostsOf } from "../shared/scene/flights";
 import type { Hands } from "../shared/scene/picture";
-import { cursor, horizon, report } from "../shared/state";
+import { cursor, report } from "../shared/state";
 
 export const selected = signal("");
-const isInPast = computed(() => cursor.value < horizon.value);
 
 /** Clears the selection and returns focus to the node that was selected. */
 export function deselect(): void {
@@ -65,6 +65,11 @@ export function faultHands(): Hands {
 /** `children` are shown next to the diagram, in place of the client actions and the messages. */
 export function Controls({ children }: { children?: ComponentChildren }) {
   useKeys({ Escape: deselect, b: () => goBack() });
+  useLayoutEffect(() => () => void (selected.value = ""), []);
+  useLayoutEffect(() => {
+    // Another run may lack a client that the user has started.
+    if (!hostsOf(report.value.recording).has(selected.value)) selected.value = "";
+  }, [report.value]);
   return (
     <div class="panels">
       <Cluster report={report.value} isDense={!children} hands={faultHands()} />

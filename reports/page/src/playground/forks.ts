@@ -4,17 +4,20 @@
 
 import { batch, computed, signal } from "@preact/signals";
 
-import { ask, type Action, type Fork, type Subject } from "../shared/backend";
+import { ask, problem, type Action, type Fork, type Subject } from "../shared/backend";
 import { contents } from "../shared/contents";
-import { FORKS_MAX, type Link } from "../shared/link";
+import { t } from "../shared/language";
+import { ACTIONS_MAX, FORKS_MAX, type Link } from "../shared/link";
 import { isPlaying, isWaiting, prefersReducedMotion, scene } from "../shared/playback";
-import { decodeReport, type Report } from "../shared/report";
+import { decodeReport, type Localizable, type Report } from "../shared/report";
 import { cursor, horizon, moveTo, show } from "../shared/state";
 
 /** The run is extended if less time than this is left after an action, in µs. */
 const AFTERMATH = 40e6;
 /** Traffic is requested starting this far before the cursor, in µs. */
 const LOOK_BACK = 2e6;
+/** Going back by less than this, as to the previous message, is not worth another run, in µs. */
+const STEP_BACK = 1e6;
 
 export interface Run {
   fork: Fork;
@@ -26,9 +29,13 @@ export interface Run {
   fingerprint: string;
   /** Set if the scenario is a saved run, and the user has not changed it. */
   saved_run: { replay: string; message: string } | null;
+  /** The indices of the recording's steps that had no effect. */
+  idle_steps: number[];
   scenario: string;
   test: string;
   command: string;
+  /** The names of the user's files that must be next to `scenario`. */
+  files: string[];
 }
 
 export const runs = signal<Run[]>([]);
@@ -40,11 +47,25 @@ export const isComparing = signal(false);
 /** The subject and seed that all runs share. */
 let origin: { subject: Subject; seed?: string };
 
+/** Whether the user has acted in any of the runs, so that discarding them would lose something. */
+export function hasActions(forks: Fork[] = runs.value.map((run) => run.fork)): boolean {
+  return forks.some((fork) => fork.actions.length > 0);
+}
+
+const hasLaterAction = computed(() =>
+  active.value.fork.actions.some(([time]) => time > cursor.value),
+);
+/** Whether an action at the cursor starts another run. */
+export const isInPast = computed(
+  () => hasLaterAction.value || cursor.value < horizon.value - STEP_BACK,
+);
+
 /**
  * Replaces all runs with the runs in `link`. Returns the active run. `known` is the simulator's
  * response for a link with one run, if the page already has it.
  */
 export async function open(link: Link, known?: object): Promise<Run | undefined> {
+  const previous = origin;
   const own = (origin = { subject: link.subject, seed: link.seed });
   isPlaying.value = isComparing.value = false;
   isWaiting.value = true;
@@ -53,7 +74,11 @@ export async function open(link: Link, known?: object): Promise<Run | undefined>
     const run = known ? decodeRun(known as Run, fork) : await simulate(fork, 0);
     if (origin !== own) return undefined;
     isWaiting.value = run !== undefined;
-    if (!run) return undefined;
+    if (!run) {
+      // The earlier runs are still there.
+      origin = previous;
+      return undefined;
+    }
     all.push({ ...run, horizon: fork.actions.at(-1)?.[0] ?? 0 });
   }
   const { report, horizon } = all[link.active]!;
@@ -62,7 +87,8 @@ export async function open(link: Link, known?: object): Promise<Run | undefined>
     runs.value = all;
     scene.value = undefined;
     activeIndex.value = link.active;
-    otherIndex.value = link.active === 0 ? all.length - 1 : link.active - 1;
+    otherIndex.value = link.compare ?? (link.active === 0 ? all.length - 1 : link.active - 1);
+    isComparing.value = link.compare !== undefined;
     show(report, link.time ?? 0, Math.max(horizon, link.time ?? 0));
     isPlaying.value = link.time === undefined && !prefersReducedMotion();
   });
@@ -74,7 +100,11 @@ export function currentLink(): Link {
   const { seed, fingerprint } = active.value;
   const forks = runs.value.map((run) => run.fork);
   const { version } = contents;
-  const shown = { active: activeIndex.value, time: cursor.value };
+  const shown = {
+    active: activeIndex.value,
+    time: cursor.value,
+    compare: isComparing.value ? otherIndex.value : undefined,
+  };
   return { subject: origin.subject, forks, seed, version, fingerprint, ...shown };
 }
 
@@ -85,7 +115,19 @@ async function simulate(fork: Fork, trafficFrom: number): Promise<Run | undefine
 }
 
 function decodeRun(answer: Run, fork: Fork): Run {
+  labelIdleSteps(answer);
   return { ...answer, fork, report: decodeReport(answer.report), horizon: 0 };
+}
+
+function labelIdleSteps({ report, idle_steps }: Run): void {
+  const { events, steps } = report.recording;
+  const label = (step: Localizable): Localizable => ({ id: "live-no-effect", args: { step } });
+  const stepEvents = [...events.kinds.matchAll(/!/g)];
+  for (const index of idle_steps) {
+    const [step, event] = [steps[index]!, stepEvents[index]!.index];
+    step.action = label(step.action);
+    events.texts[event] = label(events.texts[event]!);
+  }
 }
 
 /**
@@ -130,17 +172,47 @@ export function activate(index: number): void {
   });
 }
 
-/** Applies an action in the next microsecond. The cursor follows, so actions keep their order. */
-export function act(action: Action): Promise<void> {
+/**
+ * Applies an action in the next microsecond. The cursor follows, so actions keep their order. If
+ * there is no room for the new run, asks whether it may replace the active one.
+ */
+export async function act(action: Action): Promise<void> {
+  if (isWaiting.value) return;
   const { fork, report } = active.value;
   const at = Math.floor(cursor.value) + 1;
   const actions: Fork["actions"] = [...fork.actions.filter(([time]) => time < at), [at, action]];
+  if (actions.length > ACTIONS_MAX) {
+    problem.value = t("live-too-many-actions", { max: ACTIONS_MAX });
+    return;
+  }
   // A puzzle has a fixed length, so that its moves alone determine the result.
   const isPuzzle = origin.subject !== "served" && "puzzle" in origin.subject;
   const needsTime = !isPuzzle && at + AFTERMATH > report.recording.end;
   const extra_minutes = fork.extra_minutes + Number(needsTime);
-  const isNew = cursor.value < horizon.value && runs.value.length < FORKS_MAX;
-  return replace(isNew ? runs.value.length : activeIndex.value, { extra_minutes, actions }, at);
+  // A puzzle's runs are never compared, so only later moves are worth keeping.
+  let index = (isPuzzle ? hasLaterAction : isInPast).value ? runs.value.length : activeIndex.value;
+  if (index === FORKS_MAX) {
+    isPlaying.value = false;
+    if (!confirm(t("live-replace-run", { max: FORKS_MAX }))) return;
+    index = activeIndex.value;
+  }
+  return replace(index, { extra_minutes, actions }, at);
+}
+
+/** Deletes the active run, which must not be the only one. Asks first if it has actions. */
+export function deleteRun(): void {
+  const [deleted, other] = [activeIndex.value, otherIndex.value];
+  if (isWaiting.value) return;
+  if (hasActions([active.value.fork]) && !confirm(t("live-delete-run", { number: deleted + 1 }))) {
+    return;
+  }
+  batch(() => {
+    isComparing.value = false;
+    runs.value = runs.value.toSpliced(deleted, 1);
+    activeIndex.value = other > deleted ? other - 1 : other;
+    otherIndex.value = (activeIndex.value || runs.value.length) - 1;
+    show(active.value.report, Math.min(cursor.value, active.value.horizon), active.value.horizon);
+  });
 }
 
 /** Moves the cursor to just before an action, by default the last action before the cursor. */

@@ -25,6 +25,9 @@ export function Library() {
         aria-label={t("events-search")}
         onInput={(event) => (search.value = event.currentTarget.value)}
       />
+      <p role="status" class="hint">
+        {matching.length === 0 && t("site-no-scenario-matches")}
+      </p>
       <ol class="contents library" lang="en">
         {matching.map(({ name, description }) => (
           <li key={name}>

@@ -1,104 +1,65 @@
 // The playground, where the user watches a cluster and injects faults.
 
-import { effect, untracked, useSignal } from "@preact/signals";
+import { untracked, useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { useEffect } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 
 import { problem } from "../shared/backend";
-import { ClusterForm, subjectWith } from "./cluster-form";
+import { followInAddress, lastWork, linkOf, OWN_FILES, REST } from "./address";
+import { ClusterForm } from "./cluster-form";
 import { Compare } from "./compare";
 import { contents } from "../shared/contents";
 import { CursorBar } from "../shared/cursor-bar";
-import { activate, activeIndex, compareOrReturn, currentLink } from "./forks";
-import { hasTraffic, isComparing, loadTraffic, open, runs } from "./forks";
+import { activate, active, activeIndex, compareOrReturn, currentLink, deleteRun } from "./forks";
+import { hasActions, hasTraffic, isComparing, loadTraffic, open, runs, type Run } from "./forks";
+import { isRestored } from "./kept-files";
 import { useKeys } from "../shared/keys";
 import { t } from "../shared/language";
-import { decodeLink, encodeLink, linkErrorOf, linkTo, type Link } from "../shared/link";
-import { ownFiles } from "./own-files";
+import type { Link } from "../shared/link";
 import { isPlaying } from "../shared/playback";
 import { clearFilters } from "../shared/selection";
-import { hasOwnFiles, Share } from "./share";
+import { Share } from "./share";
 import { Watch } from "./status";
 
-/** The delay before the URL or the loaded traffic is updated after the cursor moves, in ms. */
-const REST = 300;
-
-/**
- * Parses the text after `#run/`: a shared link, a library scenario, the dropped files, or an empty
- * string.
- */
-async function linkOf(query: string): Promise<Link> {
-  const name = new URLSearchParams(query).get("library");
-  const scenario = contents.library.find((entry) => entry.name === name)?.source;
-  if (scenario) return linkTo({ scenario });
-  if (query === "files" && ownFiles.value.length > 0) return linkTo({ files: ownFiles.value });
-  if (query === "" || query === "files") {
-    return { ...linkTo(subjectWith()), ...contents.served };
+/** Says how a run relates to the one that was linked, saved or shown before a reload. */
+function noticeOf(query: string, link: Link, run: Run): string {
+  const versions = { linked: link.version ?? "?", current: contents.version };
+  if (run.fingerprint !== (link.fingerprint ?? run.fingerprint)) {
+    if (query === OWN_FILES) return t("live-differs-after-reload");
+    const isSameVersion = link.version === contents.version;
+    return isSameVersion ? t("share-edited-link") : t("share-different-run", versions);
   }
-  return decodeLink(query);
-}
-
-/**
- * Keeps the URL in sync with the current run and cursor time. Returns a function that stops the
- * updates.
- */
-function followInAddress(ownHash: string): () => void {
-  let [waiting, hasEnded] = [0, false];
-
-  const stop = effect(() => {
-    const link = currentLink();
-    if (hasOwnFiles(link) || waiting) return;
-    waiting = window.setTimeout(
-      async () => {
-        // A change during the encoding must schedule another update.
-        waiting = 0;
-        const address = await encodeLink(currentLink());
-        // A navigation changes the address some time before its `hashchange` event ends this page.
-        if (hasEnded || location.hash !== ownHash) return;
-        history.replaceState(null, "", address);
-        ownHash = location.hash;
-      },
-      isPlaying.value ? 4 * REST : REST,
-    );
-  });
-  return () => {
-    hasEnded = true;
-    stop();
-  };
+  if (query === OWN_FILES && isRestored()) return t("live-masked-files");
+  if (run.saved_run && run.saved_run.replay !== "identical") return run.saved_run.message;
+  return link.version && link.version !== contents.version ? t("share-same-run", versions) : "";
 }
 
 export function Playground({ query }: { query: string }) {
   const notice = useSignal("");
   const isOpen = useSignal(false);
   const openedHash = location.hash;
+  const earlier = useRef(lastWork?.hash === openedHash ? undefined : lastWork).current;
   useEffect(() => {
     let stop = () => {};
-    const start = async (link: Link) => {
+    const start = async (link: Link | string): Promise<void> => {
+      if (typeof link === "string") return void (problem.value = link);
       const run = await open(link);
       if (!run) return;
       isOpen.value = true;
-      const isSame = run.fingerprint === (link.fingerprint ?? run.fingerprint);
-      const versions = { linked: link.version ?? "?", current: contents.version };
-      if (!isSame) {
-        notice.value = t("share-different-run", versions);
-      } else if (run.saved_run && run.saved_run.replay !== "identical") {
-        notice.value = run.saved_run.message;
-      } else if (link.version && link.version !== contents.version) {
-        notice.value = t("share-same-run", versions);
-      }
+      notice.value = noticeOf(query, link, run);
       stop = followInAddress(openedHash);
     };
-    linkOf(query).then(start, () => (problem.value = t(linkErrorOf(query))));
+    linkOf(query).then(start);
     return () => stop();
   }, []);
   if (!isOpen.value) return null;
-  const { name, seed } = runs.value[activeIndex.value]!;
   return (
     <>
       {notice.value && <pre role="status">{notice.value}</pre>}
       <div class="top about">
         <p>
-          <span>{name}</span> <span>{t("live-seed", { seed })}</span>
+          <span>{active.value.name}</span> <Seed onChange={() => (notice.value = "")} />
+          {earlier && <a href={earlier.hash}>{t("live-earlier-runs", { name: earlier.name })}</a>}
         </p>
         <ClusterForm subject={untracked(currentLink).subject} />
         {runs.value.length > 1 && <Runs />}
@@ -106,6 +67,26 @@ export function Playground({ query }: { query: string }) {
       </div>
       <Live />
     </>
+  );
+}
+
+/** Another seed repeats the actions of all runs. */
+function Seed({ onChange }: { onChange: () => void }) {
+  const change = async (input: HTMLInputElement): Promise<void> => {
+    const seed = input.value.trim();
+    const isWanted = !hasActions() || confirm(t("live-change-seed", { seed }));
+    if (isWanted && (await open({ ...currentLink(), seed }))) onChange();
+    input.value = active.value.seed;
+  };
+  return (
+    <label class="row seed">
+      {t("live-seed")}
+      <input
+        inputMode="numeric"
+        defaultValue={active.value.seed}
+        onChange={(event) => change(event.currentTarget)}
+      />
+    </label>
   );
 }
 
@@ -144,6 +125,9 @@ function Runs() {
       </div>
       <button class="button" aria-pressed={isComparing.value} onClick={compareOrReturn}>
         {t("live-compare")}
+      </button>
+      <button class="button" onClick={deleteRun}>
+        {t("live-delete")}
       </button>
     </>
   );

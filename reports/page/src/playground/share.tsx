@@ -6,46 +6,41 @@ import { useRef } from "preact/hooks";
 
 import { ask, type Source } from "../shared/backend";
 import { contents, type LessonEntry } from "../shared/contents";
+import { archiveOf } from "./archive";
 import { active, currentLink } from "./forks";
 import { language, say, t } from "../shared/language";
 import { encodeLink, type Link } from "../shared/link";
 import { CopyField, isLocal, LinkField } from "../shared/link-field";
 import { isPlaying } from "../shared/playback";
+import { Verdict } from "./status";
 import { download } from "../shared/stored";
 
-export function hasOwnFiles({ subject }: Link): boolean {
-  return typeof subject === "object" && "files" in subject;
-}
-
-/** The cluster files that the run's scenario lists in `from`. */
-function clusterFiles(link: Link): Source[] {
-  const files = hasOwnFiles(link) ? (link.subject as { files: Source[] }).files : [];
-  return files.length === 1 && files[0]!.name.endsWith(".toml") ? [] : files;
+/** The user's files on which the runs are based, if any. */
+function filesOf({ subject }: Link): Source[] {
+  return typeof subject === "object" && "files" in subject ? subject.files : [];
 }
 
 export function Share() {
   const dialog = useRef<HTMLDialogElement>(null);
   const address = useSignal("");
   const masked = useSignal<Source[]>([]);
-  const needed = useSignal<Source[]>([]);
   /** True if masking removed something that the run depends on, so that its fingerprint changed. */
   const isChanged = useSignal(false);
-  const { name, seed, scenario, test, command, fingerprint } = active.value;
+  const { seed, fingerprint } = active.value;
   const makeAddress = async (link: Link) => {
     address.value = new URL(await encodeLink(link), location.href).href;
   };
   const show = async () => {
     isPlaying.value = false;
     [address.value, masked.value] = ["", []];
-    needed.value = clusterFiles(currentLink());
-    if (!hasOwnFiles(currentLink())) await makeAddress(currentLink());
+    if (filesOf(currentLink()).length === 0) await makeAddress(currentLink());
     dialog.current!.showModal();
   };
   const includeFiles = async () => {
     const link = currentLink();
     // Close the dialog, which would hide the progress indicator and any error.
     dialog.current!.close();
-    const files = await ask<Source[]>({ mask: (link.subject as { files: Source[] }).files });
+    const files = await ask<Source[]>({ mask: filesOf(link) });
     const run = { seed, fork: link.forks[link.active]!, traffic_from: Number.MAX_SAFE_INTEGER };
     const other =
       files && (await ask<{ fingerprint: string }>({ run: { ...run, subject: { files } } }));
@@ -55,7 +50,7 @@ export function Share() {
     if (files) dialog.current?.showModal();
   };
   return (
-    <>
+    <div>
       <button class="button" onClick={show}>
         {t("site-share")}
       </button>
@@ -66,6 +61,7 @@ export function Share() {
             {t("live-close")}
           </button>
         </div>
+        <Verdict />
         {address.value ? (
           <LinkField
             address={address.value}
@@ -84,29 +80,38 @@ export function Share() {
             </pre>
           </>
         )}
-        <h2>{t("live-as-scenario")}</h2>
-        <div class="row">
-          <button class="button" onClick={() => download(`${name}.toml`, scenario)}>
-            {t("live-download-scenario")}
-          </button>
-          <button class="button" onClick={() => download(`${name.replaceAll("-", "_")}.rs`, test)}>
-            {t("live-download-rust-test")}
-          </button>
-        </div>
-        {needed.value.length > 0 && (
-          <p class="hint">
-            {t("live-needs-files")}
-            {needed.value.map((file) => (
-              <button class="plain" onClick={() => download(file.name, file.text)}>
-                {file.name}
-              </button>
-            ))}
-          </p>
-        )}
-        <p class="hint">{t("live-replay", { seed, fingerprint })}</p>
-        <pre>{command}</pre>
-        <pre tabIndex={0}>{scenario}</pre>
+        <Exports />
       </dialog>
+    </div>
+  );
+}
+
+function Exports() {
+  const { name, seed, scenario, test, command, fingerprint, files } = active.value;
+  const file = { name: `${name}.toml`, text: scenario };
+  const downloadScenario = (): void => {
+    const needed = filesOf(currentLink()).filter((own) => files.includes(own.name));
+    if (needed.length === 0) download(file.name, file.text);
+    else download(`${name}.tar`, archiveOf(name, [file, ...needed]));
+  };
+  return (
+    <>
+      <h2>{t("live-as-scenario")}</h2>
+      <div class="row">
+        <button class="button" onClick={downloadScenario}>
+          {t("live-download-scenario")}
+        </button>
+        <button class="button" onClick={() => download(`${name.replaceAll("-", "_")}.rs`, test)}>
+          {t("live-download-rust-test")}
+        </button>
+      </div>
+      {files.length > 0 && <p class="hint">{t("live-needs-files", { files: files.join(", ") })}</p>}
+      <p class="hint">{t("live-replay", { seed, fingerprint })}</p>
+      <pre class="replay-command">
+        {files.length > 0 && `tar xf ${name}.tar && cd ${name} && `}
+        {command}
+      </pre>
+      <pre tabIndex={0}>{scenario}</pre>
     </>
   );
 }

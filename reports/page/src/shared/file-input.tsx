@@ -5,8 +5,8 @@ import type { ComponentChildren } from "preact";
 import { problem, type Source } from "./backend";
 import { t } from "./language";
 
-/** The same file size limit as in the CLI. */
-const BYTES_MAX = 64 << 20;
+/** The maximum size of a file, in MiB. `REQUEST_MIB_MAX` in `ui.rs` allows for it. */
+const MIB_MAX = 64;
 
 interface Props {
   onFiles: (files: Source[]) => void;
@@ -40,8 +40,8 @@ async function dropped({ items }: DataTransfer): Promise<File[]> {
 
 export function FileInput({ onFiles, children }: Props) {
   const take = async (files: File[]) => {
-    const large = files.find((file) => file.size > BYTES_MAX);
-    problem.value = large ? t("site-file-too-large", { file: large.name }) : "";
+    const large = files.find((file) => file.size > MIB_MAX << 20);
+    problem.value = large ? t("site-file-too-large", { file: large.name, max: MIB_MAX }) : "";
     const read = async (file: File) => ({ name: file.name, text: await file.text() });
     if (!large && files.length > 0) onFiles(await Promise.all(files.map(read)));
   };

@@ -24,6 +24,8 @@ export interface Link {
   /** The simulator version that created the link, and the fingerprint of the run it produced. */
   version?: string;
   fingerprint?: string;
+  /** The index of the fork that is shown next to the active one. */
+  compare?: number;
 }
 
 export function linkTo(subject: Subject): Link {
@@ -63,6 +65,7 @@ export async function decodeLink(query: string): Promise<Link> {
   }
   const text = (name: string) => /^[\w.-]{1,24}$/.exec(parts.get(name) ?? "")?.[0];
   const time = Math.round(Number(parts.get("t") ?? NaN) * 1e6);
+  const compare = Number(parts.get("compare") ?? NaN);
   return {
     subject,
     forks,
@@ -71,6 +74,7 @@ export async function decodeLink(query: string): Promise<Link> {
     time: Number.isFinite(time) ? Math.max(0, time) : undefined,
     version: text("version"),
     fingerprint: text("fingerprint"),
+    compare: forks[compare] && compare !== active ? compare : undefined,
   };
 }
 
