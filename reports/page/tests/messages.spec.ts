@@ -45,3 +45,23 @@ test("a held proposal is stored only after its release, and replays @smoke", asy
   expect(run.steps).toHaveLength(2);
   await expect(page.getByRole("dialog")).toContainText(`fingerprint ${run.fingerprint}.`);
 });
+
+test("stepping reaches an election at once, and names its pre-votes @both", async ({ page }) => {
+  await button(page, "+10 s").click();
+  await page.locator(".node.servers.is-leads").click();
+  await button(page, "Kill").click();
+  await expect(page.locator(".history li")).toHaveCount(1);
+  await page.getByLabel("Only elections").check();
+  const rows = page.locator(".messages ul");
+  await button(page, "Next message").click();
+  await expect(rows).toContainText("pre-vote?");
+  const labels = new Set<string>();
+  while (!labels.has("I lead")) {
+    await button(page, "Next message").click();
+    for (const text of await rows.locator("span").allInnerTexts()) {
+      for (const label of text.trim().split(", ")) labels.add(label);
+    }
+  }
+  const answers = [...labels].filter((label) => /yes|^vote/.test(label));
+  expect(answers).toEqual(["pre-vote: yes", "vote?", "yes"]);
+});

@@ -1,11 +1,11 @@
 // The panel in which the user steps from message to message, and holds or releases a link.
 
-import { signal } from "@preact/signals";
+import { signal, type Signal } from "@preact/signals";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 
 import { act } from "./forks";
 import { useKeys } from "../shared/keys";
-import { t } from "../shared/language";
+import { t, type Phrase } from "../shared/language";
 import { isWaiting } from "../shared/playback";
 import type { Recording } from "../shared/report";
 import { heldLinksAt, hostsOf, isRoutine, type Flight } from "../shared/scene/flights";
@@ -18,12 +18,14 @@ import { followed, inFlightAt, stepToMessage, stopAt } from "../shared/stepping"
 const LABELS_MAX = 3;
 
 const includesRoutine = signal(false);
+const isOnlyElections = signal(false);
 
 function isListed(flight: Flight): boolean {
+  if (isOnlyElections.value && flight.purpose !== "votes") return false;
   return includesRoutine.value || !isRoutine(flight);
 }
 
-/** Stops at a time when this message is in flight, and lists it even if it is routine. */
+/** Stops at a time when this message is in flight, and lists it whatever the filters are. */
 export function offerMessage(flight: Flight): void {
   const time = cursor.value < flight.end ? cursor.value : flight.start;
   stopAt(time, (other) => other === flight || isListed(other));
@@ -79,14 +81,10 @@ export function Messages() {
         <button class="button" aria-keyshortcuts="." ref={next} onClick={() => step(1)}>
           {t("site-next-message")} <kbd aria-hidden="true">.</kbd>
         </button>
-        <label title={t("hold-routine-hint")}>
-          <input
-            type="checkbox"
-            checked={includesRoutine.value}
-            onChange={(event) => (includesRoutine.value = event.currentTarget.checked)}
-          />
-          {t("hold-routine")}
-        </label>
+        <div class="filters">
+          <Checkbox state={isOnlyElections} label="hold-elections" hint="hold-elections-hint" />
+          <Checkbox state={includesRoutine} label="hold-routine" hint="hold-routine-hint" />
+        </div>
       </div>
       <ul ref={list}>
         {rows.map((row) => (
@@ -95,6 +93,19 @@ export function Messages() {
       </ul>
       <p class="hint">{t(rows.length > 0 ? "hold-later-messages-wait" : "hold-how")}</p>
     </section>
+  );
+}
+
+function Checkbox({ state, label, hint }: { state: Signal<boolean>; label: Phrase; hint: Phrase }) {
+  return (
+    <label title={t(hint)}>
+      <input
+        type="checkbox"
+        checked={state.value}
+        onChange={(event) => (state.value = event.currentTarget.checked)}
+      />
+      {t(label)}
+    </label>
   );
 }
 

@@ -6,11 +6,15 @@ import type { Flight } from "./flights";
 
 /**
  * Renders `message-KIND` or `message-KIND-label`, where KIND is a `MessageKind` from `traffic.rs`.
- * A specific error or a count of one may have its own text.
+ * A specific error, a count of one or the response to a pre-vote may have its own text.
  */
 function textOf(flight: Flight, recording: Recording, suffix: "" | "-label"): string {
   const { kind, number, error, text, from, to } = flight;
-  const special = [error?.toLowerCase().replaceAll("_", "-"), number === 1 && `one-${kind}`];
+  const special = [
+    error?.toLowerCase().replaceAll("_", "-"),
+    number === 1 && `one-${kind}`,
+    flight.answers_pre_vote && `pre-vote-${kind}`,
+  ];
   const key = special.find((key) => key && isId(`message-${key}`)) || kind;
   const namesServer = kind === "ballot" || kind === "known-leader";
   const server = recording.servers.find(({ id }) => id === number)?.name ?? t("cluster-none");
