@@ -44,6 +44,9 @@ pub struct OperationOutage {
     pub total_runs: usize,
     /// The error printed by an admin command.
     pub error: Option<String>,
+    /// Whether consumers can fetch in the end, and only lack new records because writes fail.
+    #[serde(skip)]
+    pub(super) lacks_only_new_records: bool,
 }
 
 impl OperationOutage {
@@ -173,6 +176,7 @@ struct RunOutage {
     to: Option<Instant>,
     /// The error of an admin command.
     error: Option<String>,
+    lacks_only_new_records: bool,
     kind: OutageKind,
 }
 
@@ -192,6 +196,8 @@ struct OutageGroup {
     partitions: SortedMap<usize, SortedSet<TopicPartition>>,
     begins_ms: Vec<u64>,
     lengths_ms: Vec<u64>,
+    /// Whether any of the outages is more than a lack of new records.
+    has_blocked_client: bool,
     error: Option<String>,
 }
 
@@ -216,6 +222,7 @@ pub fn find_outages(
         if let Some(to) = outage.to {
             group.lengths_ms.push(to.duration_since(outage.from).as_millis());
         }
+        group.has_blocked_client |= !outage.lacks_only_new_records;
         group.error = group.error.take().or(outage.error);
     }
 
@@ -239,6 +246,7 @@ pub fn find_outages(
             runs: found.partitions.len(),
             total_runs: runs.len(),
             error: found.error,
+            lacks_only_new_records: !found.has_blocked_client,
         });
     }
 
@@ -333,13 +341,33 @@ fn waits_for<'r>(
 fn outages_of_run(experiment: &Experiment, runs: &[Measurement], index: usize) -> Vec<RunOutage> {
     let run = &runs[index];
     let mut all = Vec::new();
-    let mut add = |operation: TopicOperation, partition, wait: &MeasuredWait, error| {
-        let MeasuredWait { from, to, .. } = *wait;
+    let rejects_writes = |partition: &TopicPartition| {
+        let mut waits = run.produce_waits.get(partition).into_iter().flatten();
+        waits.any(|wait| wait.is_outage && wait.to.is_none())
+    };
+    let mut add = |operation: TopicOperation,
+                   partition: Option<TopicPartition>,
+                   wait: &MeasuredWait,
+                   error| {
+        let MeasuredWait { from, to, cannot_read, .. } = *wait;
+        let lacks_only_new_records = operation.work == ClientWork::Consume
+            && to.is_none()
+            && !cannot_read
+            && partition.as_ref().is_some_and(rejects_writes);
         let (step, since) = step_before(experiment, run, from);
         let is_late = from.duration_since(since) > IMMEDIATE_MAX && !experiment.is_restart();
         let kind = OutageKind { step, work: operation.work, is_late, is_open: to.is_none() };
         let run = index;
-        all.push(RunOutage { run, operation, partition, from, to, error, kind });
+        all.push(RunOutage {
+            run,
+            operation,
+            partition,
+            from,
+            to,
+            error,
+            lacks_only_new_records,
+            kind,
+        });
     };
 
     for operation in TopicOperation::all(experiment) {

@@ -254,7 +254,12 @@ impl Answer {
         } else {
             format!(" (in {} of {} runs)", outage.runs, outage.total_runs)
         };
-        format!("{}{partitions}: {how_long}{runs}", outage.operation)
+        let remark = if outage.lacks_only_new_records {
+            "; existing records can be read, but no new ones are written"
+        } else {
+            ""
+        };
+        format!("{}{partitions}: {how_long}{runs}{remark}", outage.operation)
     }
 
     fn describe_step(&self, id: &str) -> String {
