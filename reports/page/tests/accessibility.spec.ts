@@ -4,6 +4,7 @@ import AxeBuilder from "@axe-core/playwright";
 import { expect, test as plain, type Page } from "@playwright/test";
 
 import { address } from "./make-reports";
+import { pageOf } from "./own-pages";
 import { button, testOf } from "./served";
 
 const test = testOf("learn");
@@ -84,7 +85,7 @@ plain("every tab of a report is accessible", async ({ page }) => {
 for (const name of ["what-if", "plan"] as const) {
   plain(`the ${name} page is accessible, also where it scrolls sideways`, async ({ page }) => {
     await page.setViewportSize({ width: 390, height: 844 });
-    await page.goto(address(name));
+    await page.goto(pageOf(name));
     await expectAccessible(page);
   });
 }

@@ -17,13 +17,6 @@ const REPORTS = {
   large: [resolve(directory, "large.toml"), 0, 1],
 } as const;
 
-const SMALL = resolve(directory, "small.toml");
-/** The commands that write an overview page, with their exit codes. */
-const OVERVIEWS = {
-  "what-if": [["what-if", SMALL, "--lose", "any broker"], 0],
-  plan: [["plan", "restart", SMALL], 1],
-} as const;
-
 /** The last in-sync replica loses power. Of its followers, kafka-3 has the shorter log. */
 const LAGGING = `name = "lagging"
 duration = "120s"
@@ -56,7 +49,7 @@ expect.outage = [{ operation = "produce(*)", may-begin = "0s..end" }, { operatio
 timeline.steps = [{ at = "25s", do = "kill", nodes = "kafka-1" }]`;
 }
 
-export function address(report: keyof typeof REPORTS | keyof typeof OVERVIEWS): string {
+export function address(report: keyof typeof REPORTS): string {
   return pathToFileURL(resolve(directory, `${report}.html`)).href;
 }
 
@@ -67,10 +60,5 @@ export default function makeReports(): void {
   for (const [name, [scenario, exit, seed]] of Object.entries(REPORTS)) {
     const file = resolve(directory, `${name}.html`);
     rehearsal(["run", scenario, "--seed", `${seed}`, "--html", file, "--force"], exit);
-  }
-  const topics = `[{ name = "t", replicas = [[1, 2]], min-insync-replicas = 2 }]`;
-  writeFileSync(SMALL, `cluster = { controllers = 1, brokers = 3, topics = ${topics} }`);
-  for (const [name, [command, exit]] of Object.entries(OVERVIEWS)) {
-    rehearsal([...command, "--html", resolve(directory, `${name}.html`), "--force"], exit);
   }
 }

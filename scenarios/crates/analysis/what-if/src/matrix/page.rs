@@ -138,6 +138,10 @@ impl ToleranceMatrix {
         let column = &self.columns[index];
         let mut document = Document::default();
         document.heading(format!("{}: {}", self.title(row), column.class.heading));
+        if self.is_unknown(row) {
+            document.paragraph("The input does not show the replication; see the notes.");
+            return document;
+        }
 
         // The cell counts each impact separately, so it cannot tell how many failures have any.
         let failing: Vec<_> = column

@@ -172,7 +172,7 @@ impl MatrixSubject {
         self.is_placeholder && self.kind != SubjectKind::Metadata
     }
 
-    pub(super) fn title(&self) -> &str {
+    pub(crate) fn title(&self) -> &str {
         match self.kind {
             SubjectKind::Groups => "consumer groups",
             SubjectKind::Transactions => "transactions",

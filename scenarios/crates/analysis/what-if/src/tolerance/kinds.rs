@@ -7,8 +7,6 @@
 //! - Within a failure, partitions are equivalent if they have the same settings, their leaders are
 //!   affected in the same way, and the same number of their followers are affected.
 
-use std::cmp::Reverse;
-
 use cluster::{Broker, Cluster, MIN_IN_SYNC, Topic, UNCLEAN_ELECTION, is_node_specific_key};
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{Duration, SortedMap, SortedSet};
@@ -443,26 +441,26 @@ impl<'a> Partitions<'a> {
         }
     }
 
-    /// The kind and the in-sync replicas of a partition. If its placement is unknown, this is the
-    /// placement that loses the most replicas. Returns `None` if there is no such topic.
-    pub fn worst_placement(
+    /// The kind and the in-sync replicas of a partition, for each placement that it may have. Empty
+    /// if there is no such topic.
+    pub fn placements(
         &mut self,
         loss: &Loss,
         topic: usize,
         number: Option<i32>,
-    ) -> Option<(PartitionKind, Vec<usize>)> {
+    ) -> Vec<(PartitionKind, Vec<usize>)> {
         let is_lost = self.lost_nodes(loss);
-        let known = self.placed.get(topic)?.iter().find(|known| known.number == number).cloned();
-        let worst = match known {
-            Some(known) => known,
-            None => {
-                self.possible_placements(topic, &is_lost).into_iter().min_by_key(|possible| {
-                    Reverse(possible.in_sync.iter().filter(|node| is_lost[**node]).count())
-                })?
-            }
+        let Some(placed) = self.placed.get(topic) else { return Vec::new() };
+        let possible = match placed.iter().find(|known| known.number == number).cloned() {
+            Some(known) => vec![known],
+            None => self.possible_placements(topic, &is_lost),
         };
-        let kind = self.kind_of(worst.after_failure(topic, |node| is_lost[node]));
-        Some((self.kinds[kind].clone(), worst.in_sync))
+        let mut placements = Vec::new();
+        for placement in possible {
+            let kind = self.kind_of(placement.after_failure(topic, |node| is_lost[node]));
+            placements.push((self.kinds[kind].clone(), placement.in_sync));
+        }
+        placements
     }
 
     /// Whether each node is lost.

@@ -7,6 +7,8 @@
 //! ```
 
 mod capacity;
+mod cell_runs;
+mod excerpt;
 mod fixes;
 mod kinds;
 mod losses;
@@ -24,7 +26,6 @@ use explore::parallel::in_parallel;
 use kafka_wire::id::TopicPartition;
 use kafka_wire::topic_names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use machine::{Duration, SortedMap, SortedSet};
-use render::html;
 use report::finding_code::FindingCode;
 use report::run::Verdict;
 use scenario::ScenarioNames;
@@ -39,9 +40,7 @@ use super::source::SourceCluster;
 use crate::capacity::{CapacityInputs, LoadModel};
 use crate::error::WhatIfError;
 use crate::matrix::Fix;
-use crate::matrix::{
-    CellRun, Column, MatrixNode, MatrixSubject, SubjectKind, ToleranceMatrix, Unit,
-};
+use crate::matrix::{Column, MatrixNode, MatrixSubject, SubjectKind, ToleranceMatrix, Unit};
 use kinds::{LossKind, NodeKinds, PartitionKind, Partitions};
 use losses::{Loss, LossSet, Units};
 use reduced::{ChosenNodes, Outcomes, PartitionOutcome, ReducedRun};
@@ -79,6 +78,8 @@ pub struct ToleranceAnalyzer<'a> {
     /// The nodes for which the cached outcomes are valid.
     nodes: Option<NodeKinds>,
     outcomes: SortedMap<LossKind, KnownOutcomes>,
+    /// The runs behind the outcomes of the last analysis.
+    measured: Vec<MeasuredRun>,
     runs: usize,
 }
 
@@ -99,17 +100,13 @@ struct MeasurementJob<'a> {
     loses_leaders: bool,
 }
 
-/// A run that illustrates one cell of the HTML report.
-struct ExampleJob<'a> {
-    row: usize,
-    column: usize,
-    loss: &'a Loss,
-    subject: &'a MatrixSubject,
-    /// `None` if the subject has no partitions.
-    kind: Option<PartitionKind>,
-    /// The nodes that host the partition's in-sync replicas.
-    replicas: Vec<usize>,
-    finds_causes: bool,
+/// The inputs and the results of a finished [`MeasurementJob`].
+struct MeasuredRun {
+    loss: LossKind,
+    kinds: Vec<PartitionKind>,
+    seed: u64,
+    chosen: ChosenNodes,
+    outcomes: Outcomes,
 }
 
 pub(super) fn partition_count(cluster: &Cluster) -> i32 {
@@ -243,7 +240,8 @@ impl<'a> ToleranceAnalyzer<'a> {
         options: &'a ToleranceOptions,
         on_progress: OnRunsFinished<'a>,
     ) -> Self {
-        Self { question, options, on_progress, nodes: None, outcomes: SortedMap::new(), runs: 0 }
+        let (outcomes, measured) = (SortedMap::new(), Vec::new());
+        Self { question, options, on_progress, nodes: None, outcomes, measured, runs: 0 }
     }
 
     /// Analyses the failures given by the options, or else by the question.
@@ -391,6 +389,7 @@ impl<'a> ToleranceAnalyzer<'a> {
         if self.nodes.as_ref() != Some(&nodes) {
             self.nodes = Some(nodes.clone());
             self.outcomes.clear();
+            self.measured.clear();
         }
 
         // Find the kinds of partitions that each kind of failure meets, and simulate them.
@@ -600,15 +599,21 @@ impl<'a> ToleranceAnalyzer<'a> {
         }
 
         let question = self.question;
-        let results = in_parallel(&jobs, self.on_progress, |job| {
-            let MeasurementJob { loss, kinds, seed, loses_leaders } = job;
-            ReducedRun { source, question, nodes, loss, kinds, topic_name: None }
-                .measure(*seed, *loses_leaders)
+        let results = in_parallel(&jobs, self.on_progress, |job| -> Result<_, WhatIfError> {
+            let MeasurementJob { loss, ref kinds, seed, loses_leaders } = *job;
+            let (real_name, is_illustration) = (None, false);
+            let run =
+                ReducedRun { source, question, nodes, loss, kinds, real_name, is_illustration };
+            let chosen = run.choose_nodes(seed, loses_leaders)?;
+            let (outcomes, _) = run.measure(&chosen, seed)?;
+            Ok(MeasuredRun { loss: loss.clone(), kinds: kinds.clone(), seed, chosen, outcomes })
         });
 
         self.runs += jobs.len();
-        for (MeasurementJob { loss, kinds, .. }, result) in jobs.into_iter().zip(results) {
-            self.outcomes.get_mut(loss).expect("the entry was added above").add(kinds, result?);
+        for result in results {
+            let run = result?;
+            self.outcomes.get_mut(&run.loss).expect("the entry was added above").add(&run);
+            self.measured.push(run);
         }
         Ok(())
     }
@@ -675,91 +680,18 @@ impl<'a> ToleranceAnalyzer<'a> {
         tolerance.fixes = fixes;
         Ok(())
     }
-
-    /// Renders the analysis as an HTML report, with a simulated run for each cell that has an
-    /// impact.
-    ///
-    /// # Errors
-    /// As for [`ToleranceAnalyzer::tolerance`].
-    pub fn page(
-        &self,
-        source: &SourceCluster,
-        tolerance: &ToleranceMatrix,
-    ) -> Result<render::document::Document, WhatIfError> {
-        let cluster = &source.cluster;
-        let (topics, _) = self.topics(cluster)?;
-        let nodes = NodeKinds::new(cluster);
-        let mut sets = self.losses(source)?;
-        // The same columns as in `tolerance_of`, because the examples index into them.
-        sets.insert(0, Units::new(source, self.question).nothing());
-        let mut partitions = Partitions::new(cluster, &topics, &nodes);
-
-        let mut jobs = Vec::new();
-        for (row, cells) in tolerance.rows.iter().enumerate() {
-            for (column, cell) in cells.cells.iter().enumerate() {
-                let Some(example) = &cell.example else { continue };
-                let loss = &sets[column].losses[example.loss];
-                let subject = &tolerance.subjects[example.subject];
-                let (kind, replicas) =
-                    partitions.worst_placement(loss, example.subject, example.partition).unzip();
-                jobs.push(ExampleJob {
-                    row,
-                    column,
-                    loss,
-                    subject,
-                    kind,
-                    replicas: replicas.unwrap_or_default(),
-                    // The re-runs take longer than the run, so only a single point of failure
-                    // gets them.
-                    finds_causes: sets[column].class.size == 1 && cell.has_lasting_impact(),
-                });
-            }
-        }
-
-        let question = self.question;
-        let pages = in_parallel(&jobs, self.on_progress, |job| {
-            let ExampleJob { loss, subject, replicas, .. } = job;
-            let kinds = job.kind.as_slice();
-            let kind = nodes.kind_of_loss(loss, width(&topics));
-            let topic_name =
-                if subject.kind == SubjectKind::Metadata { None } else { Some(&*subject.name) };
-            let run =
-                ReducedRun { source, question, nodes: &nodes, loss: &kind, kinds, topic_name };
-            let shown = match topic_name {
-                Some(_) => format!("one partition of {}", subject.label()),
-                None => subject.name.to_string(),
-            };
-            let description = format!(
-                "A scaled-down simulation of {shown} after the loss of {}. The clients and all \
-                 other topics are placeholders",
-                loss.name
-            );
-            let run = run.record(
-                &ChosenNodes::exactly(&nodes, &kind, &loss.nodes, replicas),
-                *question.seeds.start(),
-                &description,
-                job.finds_causes,
-            )?;
-            Ok(CellRun {
-                row: job.row,
-                column: job.column,
-                page: html::page(&run).expect("the run has a recording"),
-            })
-        });
-        Ok(tolerance.to_page(&pages.into_iter().collect::<Result<Vec<_>, WhatIfError>>()?))
-    }
 }
 
 impl KnownOutcomes {
-    fn add(&mut self, kinds: Vec<PartitionKind>, run: Outcomes) {
+    fn add(&mut self, MeasuredRun { kinds, outcomes: run, .. }: &MeasuredRun) {
         assert_eq!(kinds.len(), run.partitions.len(), "a run has one outcome per partition kind");
-        for (kind, outcome) in kinds.into_iter().zip(run.partitions) {
-            let cached = self.partitions.entry(kind).or_insert(outcome);
+        for (kind, &outcome) in kinds.iter().zip(&run.partitions) {
+            let cached = self.partitions.entry(kind.clone()).or_insert(outcome);
             *cached = cached.worse(outcome);
         }
         self.metadata = Some(self.metadata.unwrap_or(run.metadata).worse(run.metadata));
-        self.inconclusive_reasons.extend(run.inconclusive_reasons);
-        self.not_simulated.extend(run.not_simulated);
+        self.inconclusive_reasons.extend(run.inconclusive_reasons.iter().cloned());
+        self.not_simulated.extend(run.not_simulated.iter().cloned());
     }
 }
 

@@ -22,7 +22,7 @@ use zookeeper::quorum::majority_of;
 use super::kinds::{LossKind, NodeKinds, PartitionKind, ReplicaAfterFailure};
 use crate::QuestionRunner;
 use crate::error::WhatIfError;
-use crate::experiment::{CoordinatedClient, Experiment, LOSS_WINDOW, LostNodes, free_name};
+use crate::experiment::{CoordinatedClient, Experiment, LostNodes, free_name};
 use crate::generator::{COMMIT_INTERVAL, Expected};
 use crate::matrix::{Reason, SubjectKind};
 use crate::measurement::{MeasuredWait, Measurement};
@@ -32,7 +32,7 @@ use crate::source::SourceCluster;
 
 /// The topic that groups consume from and transactions produce to. Its only replica is placed on a
 /// surviving broker if possible.
-const OTHER_TOPIC: &str = "other-topic";
+pub const OTHER_TOPIC: &str = "other-topic";
 /// Records per second for each partition.
 const RATE: usize = 3;
 /// An outage longer than this may have been cut short by the end of the run.
@@ -60,6 +60,26 @@ impl OperationImpact {
     }
 }
 
+/// The worst entry of a cell of the matrix. Greater values are worse.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CellResult {
+    /// The longest outage is rounded up, as in the cell.
+    Recovers {
+        seconds: u64,
+    },
+    SendsFail,
+    Down,
+    Lost,
+}
+
+/// Orders outcomes. Greater values are worse.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct OutcomeRank {
+    pub result: CellResult,
+    write: OperationImpact,
+    read: OperationImpact,
+}
+
 /// The worst-case impact of a failure on one kind of partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PartitionOutcome {
@@ -70,6 +90,8 @@ pub struct PartitionOutcome {
     pub gives_up: bool,
     /// Why the partition is unavailable, if it is.
     pub reason: Reason,
+    /// A sentence on the part of the outcome that is inferred, because the run cannot show it.
+    pub inference: Option<&'static str>,
 }
 
 impl PartitionOutcome {
@@ -80,7 +102,18 @@ impl PartitionOutcome {
             loses_records: false,
             gives_up: false,
             reason,
+            inference: None,
         }
+    }
+
+    pub fn rank(&self) -> OutcomeRank {
+        let result = match self.write.max(self.read) {
+            _ if self.loses_records => CellResult::Lost,
+            OperationImpact::Stops => CellResult::Down,
+            _ if self.gives_up => CellResult::SendsFail,
+            OperationImpact::Pauses(ms) => CellResult::Recovers { seconds: ms.div_ceil(1_000) },
+        };
+        OutcomeRank { result, write: self.write, read: self.read }
     }
 
     /// Whether clients notice the failure at all.
@@ -107,6 +140,7 @@ impl PartitionOutcome {
             loses_records: self.loses_records || other.loses_records,
             gives_up: self.gives_up || other.gives_up,
             reason: if other.write > self.write { other.reason } else { self.reason },
+            inference: self.inference.or(other.inference),
         }
     }
 }
@@ -122,8 +156,15 @@ pub struct Outcomes {
     pub not_simulated: Vec<String>,
 }
 
+impl Outcomes {
+    /// The outcome for the partition kind at `position` or, without one, for the metadata.
+    pub fn at(&self, position: Option<usize>) -> PartitionOutcome {
+        position.map_or(self.metadata, |position| self.partitions[position])
+    }
+}
+
 /// The failed and surviving nodes of a run, by node kind.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChosenNodes {
     lost: Vec<Vec<usize>>,
     left: Vec<Vec<usize>>,
@@ -163,59 +204,132 @@ impl ChosenNodes {
 
 /// One kind of failure applied to several kinds of partitions. Partitions of the same internal
 /// topic must have the same settings and replica count.
+#[derive(Clone, Copy)]
 pub struct ReducedRun<'a> {
     pub source: &'a SourceCluster,
     pub question: &'a Question,
     pub nodes: &'a NodeKinds,
     pub loss: &'a LossKind,
     pub kinds: &'a [PartitionKind],
-    /// The topic name to use if there is only one partition kind.
-    pub topic_name: Option<&'a str>,
+    /// The position of a kind whose topic has a real name instead of a placeholder, and that name.
+    pub real_name: Option<(usize, &'a str)>,
+    /// Whether the run only illustrates its single partition kind. It then needs no admin command,
+    /// and its group member needs records to commit.
+    pub is_illustration: bool,
 }
 
 /// The inputs for generating a run's scenario.
 #[derive(Clone)]
-struct Setup {
+pub struct Setup {
     source: SourceCluster,
-    question: Question,
-    experiment: Experiment,
+    pub question: Question,
+    pub experiment: Experiment,
     /// The partition that represents each partition kind.
-    partitions: Vec<TopicPartition>,
+    pub partitions: Vec<TopicPartition>,
 }
 
 impl Setup {
     fn runner(&self) -> QuestionRunner<'_> {
         QuestionRunner { source: &self.source, directory: Path::new(""), name: "what-if" }
     }
+
+    /// The names of the clients that show the outcome for the partition kind at `position` or,
+    /// without one, for the metadata.
+    pub fn clients_at(&self, position: Option<usize>) -> Vec<String> {
+        let Experiment { admin_steps, session, topics, .. } = &self.experiment;
+        let Some(position) = position else {
+            if admin_steps.is_empty() {
+                return Vec::from_iter(session.clone());
+            }
+            return admin_steps.iter().map(|admin| admin.id.clone()).collect();
+        };
+        let TopicPartition { topic, partition } = &self.partitions[position];
+        if let Some(tested) = topics.iter().find(|tested| *tested.topic.name == **topic) {
+            return vec![tested.producer.clone(), tested.consumer.clone()];
+        }
+        let count = partition_count(&self.partitions, topic);
+        vec![CoordinatedClient::name_for(**topic == *TRANSACTION_STATE, *partition, count)]
+    }
+
+    /// Replays the measured run with a recording, for the HTML report. With `finds_causes`, the run
+    /// is also diagnosed, which takes one re-run per step.
+    pub fn record(
+        &self,
+        seed: u64,
+        description: String,
+        finds_causes: bool,
+    ) -> Result<Run, WhatIfError> {
+        let experiment = &self.experiment;
+        let mut expected = Expected { description, ..Expected::every_loss(experiment) };
+        let has_topics = !experiment.topics.is_empty();
+        let has_group = experiment.coordinated.iter().any(|client| !client.is_transactional);
+        let has_transactions = experiment.coordinated.iter().any(|client| client.is_transactional);
+        for (work, is_performed) in [
+            ("produce", has_topics || has_transactions),
+            ("consume", has_topics || has_group),
+            ("commit", has_group),
+            ("session", !experiment.is_kraft()),
+            ("write", !experiment.is_kraft()),
+        ] {
+            if is_performed {
+                let any_time = outage(ClientOperation::new(work, "*")).may_begin(START..=END);
+                expected.entries.push(any_time.into());
+            }
+        }
+
+        let (scenario, cluster) = self.runner().scenario(&self.question, experiment, &expected)?;
+        let reproduce_command = self.question.command_line.clone();
+        let case = Case::new(&scenario, &cluster, seed).ignoring_cluster_files();
+        let observer = RunObserver { reproduce_command, ..RunObserver::default() };
+        // One page embeds dozens of these runs, and requests would be most of its size.
+        let mut observer = RunObserver { requests: None, ..observer.with_report(case.plan()) };
+        if !finds_causes {
+            return Ok(case.run_with(&mut observer));
+        }
+        Ok(diagnosis::run_without_experiments(&case, &mut observer))
+    }
 }
 
 impl ReducedRun<'_> {
-    /// Runs the simulation. With `loses_leaders`, the active controller and the ZooKeeper leader
-    /// are among the failed nodes where possible; otherwise they are spared.
-    pub fn measure(&self, seed: u64, loses_leaders: bool) -> Result<Outcomes, WhatIfError> {
+    /// Chooses the nodes that fail. With `loses_leaders`, the active controller and the ZooKeeper
+    /// leader are among them where possible; otherwise they are spared.
+    pub fn choose_nodes(&self, seed: u64, loses_leaders: bool) -> Result<ChosenNodes, WhatIfError> {
         let leaders = self.find_leaders(seed)?;
         // `false` sorts first, and the first nodes fail.
-        let chosen = ChosenNodes::new(self.nodes, self.loss, |node| {
+        Ok(ChosenNodes::new(self.nodes, self.loss, |node| {
             leaders.contains(&self.nodes.names[node]) != loses_leaders
-        });
+        }))
+    }
 
-        let mut setup = self.setup(&chosen)?;
+    /// Runs the simulation. Also returns the setup with which it can be replayed.
+    pub fn measure(
+        &self,
+        chosen: &ChosenNodes,
+        seed: u64,
+    ) -> Result<(Outcomes, Setup), WhatIfError> {
+        let mut setup = self.setup(chosen)?;
         let mut outcomes = self.outcomes(&setup, seed)?;
         if outcomes.metadata == PartitionOutcome::of_writes(OperationImpact::Stops, Reason::Other) {
             outcomes.metadata.write = self.later_admin_command(setup.clone(), seed)?;
+            if outcomes.metadata.write != OperationImpact::Stops {
+                outcomes.metadata.inference = Some(
+                    "The command in this run times out. The outage lasts until a later command \
+                     succeeds, which another run shows.",
+                );
+            }
         }
 
         if self.question.observe_for.is_some()
             || !outcomes.partitions.iter().any(PartitionOutcome::is_unexplained)
         {
-            return Ok(outcomes);
+            return Ok((outcomes, setup));
         }
 
         // A client is blocked for no apparent reason. Recovery may take several timeouts, so
         // observe the cluster for longer.
         let longer = setup.experiment.observed_for.saturating_mul(3);
         setup.experiment.observe_longer(longer);
-        Ok(Outcomes { metadata: outcomes.metadata, ..self.outcomes(&setup, seed)? })
+        Ok((Outcomes { metadata: outcomes.metadata, ..self.outcomes(&setup, seed)? }, setup))
     }
 
     /// Retries the admin command later. A command sent to an unresponsive node times out, but a
@@ -273,52 +387,13 @@ impl ReducedRun<'_> {
             .count();
         if self.loss.how == FailureMode::Wipe && wiped >= majority_of(voters.len()) {
             outcomes.inconclusive_reasons.clear();
-            outcomes.metadata.loses_records = true;
-            for outcome in &mut outcomes.partitions {
+            for outcome in outcomes.partitions.iter_mut().chain([&mut outcomes.metadata]) {
                 outcome.loses_records = true;
+                outcome.inference =
+                    Some("A majority of the voters lose their disks, which loses all topics.");
             }
         }
         Ok(outcomes)
-    }
-
-    /// Runs the simulation with a recording, for the HTML report. Group members start after the
-    /// failure. With `finds_causes`, the run is also diagnosed, which takes one re-run per step.
-    pub fn record(
-        &self,
-        chosen: &ChosenNodes,
-        seed: u64,
-        description: &str,
-        finds_causes: bool,
-    ) -> Result<Run, WhatIfError> {
-        let mut setup = self.setup(chosen)?;
-        let experiment = &mut setup.experiment;
-        for member in experiment.coordinated.iter_mut().filter(|client| !client.is_transactional) {
-            member.starts_at = experiment.first_loss_at + LOSS_WINDOW;
-        }
-
-        let mut expected =
-            Expected { description: description.to_owned(), ..Expected::every_loss(experiment) };
-        let operations: &[&str] = match (experiment.topics.is_empty(), experiment.is_kraft()) {
-            (true, _) => &["session", "write"],
-            (false, true) => &["produce", "consume"],
-            (false, false) => &["produce", "consume", "session", "write"],
-        };
-        for work in operations {
-            let any_time = outage(ClientOperation::new(work, "*")).may_begin(START..=END);
-            expected.entries.push(any_time.into());
-        }
-
-        let runner = setup.runner();
-        let (scenario, cluster) = runner.scenario(&setup.question, &setup.experiment, &expected)?;
-        let reproduce_command = self.question.command_line.clone();
-        let case = Case::new(&scenario, &cluster, seed);
-        let observer = RunObserver { reproduce_command, ..RunObserver::default() };
-        // One page embeds dozens of these runs, and requests would be most of its size.
-        let mut observer = RunObserver { requests: None, ..observer.with_report(case.plan()) };
-        if !finds_causes {
-            return Ok(case.run_with(&mut observer));
-        }
-        Ok(diagnosis::run_without_experiments(&case, &mut observer))
     }
 
     /// Finds the leaders at the time of the failure. They depend on the seed but not on topics or
@@ -349,11 +424,12 @@ impl ReducedRun<'_> {
         let mut cluster = self.cluster_with(chosen);
         let stopped_ids = self.add_stopped_brokers(&mut cluster);
         let mut partitions = Vec::new();
-        for (number, kind) in (1..).zip(self.kinds) {
-            let name = match kind.topic.subject {
-                SubjectKind::Groups => CONSUMER_OFFSETS.to_owned(),
-                SubjectKind::Transactions => TRANSACTION_STATE.to_owned(),
-                _ => self.topic_name.map_or(format!("kind-{number}"), str::to_owned),
+        for (position, kind) in self.kinds.iter().enumerate() {
+            let name = match (kind.topic.subject, self.real_name) {
+                (SubjectKind::Groups, _) => CONSUMER_OFFSETS.to_owned(),
+                (SubjectKind::Transactions, _) => TRANSACTION_STATE.to_owned(),
+                (_, Some((named, name))) if named == position => name.to_owned(),
+                _ => format!("kind-{}", position + 1),
             };
             let replicas = self.broker_ids(kind, chosen, &stopped_ids);
             partitions.push(add_partition(&mut cluster, &name, &kind.topic.config, replicas));
@@ -402,8 +478,11 @@ impl ReducedRun<'_> {
         experiment.losses[0].nodes = LostNodes::Named(lost.collect());
         experiment.rate = RATE;
         experiment.topics.retain(|tested| {
-            tested.topic.name != OTHER_TOPIC || self.kinds.is_empty() || self.topic_name.is_some()
+            tested.topic.name != OTHER_TOPIC || self.kinds.is_empty() || self.is_illustration
         });
+        if self.is_illustration {
+            experiment.admin_steps.clear();
+        }
 
         for (kind, partition) in self.kinds.iter().zip(&partitions) {
             if kind.topic.subject == SubjectKind::Topic {
@@ -622,6 +701,15 @@ fn outcome_of(
     let waits_for_copy = is_wiped && reason == Reason::TooFewInSync;
 
     let blocks_handlers = may_block_handlers(setup, run);
+    let inference = if elects_uncleanly {
+        Some("An unclean election would lose records. This run keeps the lagging replica stopped.")
+    } else if blocks_handlers {
+        Some("Without ZooKeeper, this Kafka version can block all request handlers under load.")
+    } else if waits_for_copy {
+        Some("Re-replication takes seconds in this run, but can take hours in production.")
+    } else {
+        None
+    };
 
     let Some(tested) =
         setup.experiment.topics.iter().find(|tested| tested.topic.name == topic.name)
@@ -633,7 +721,8 @@ fn outcome_of(
         let write = effect_on_commits(run.commits.get(&name).map_or(&[], Vec::as_slice), run);
         let write = if waits_for_copy || blocks_handlers { OperationImpact::Stops } else { write };
         let loses_records = elects_uncleanly || ((has_lost || is_wiped) && left == 0);
-        return PartitionOutcome { loses_records, ..PartitionOutcome::of_writes(write, reason) };
+        let outcome = PartitionOutcome::of_writes(write, reason);
+        return PartitionOutcome { loses_records, inference, ..outcome };
     };
 
     let write = if run.started_clients.contains(&tested.producer) {
@@ -655,14 +744,16 @@ fn outcome_of(
     // that moment.
     let never_retries =
         cluster.clients.producer.get("retries").is_some_and(|retries| retries.value == "0");
-    let gives_up = run.giving_up.contains(&*tested.producer)
-        || (never_retries && matches!(kind.replicas[0], ReplicaAfterFailure::Lost(_)));
+    let may_give_up = never_retries && matches!(kind.replicas[0], ReplicaAfterFailure::Lost(_));
+    let gives_up = may_give_up || run.giving_up.contains(&*tested.producer);
+    let inference = inference
+        .or(may_give_up.then_some("With retries=0, any send during the leader change fails."));
 
     let stops = blocks_handlers || (waits_for_copy && setup.question.acks == Acks::All);
     let write = if stops { OperationImpact::Stops } else { write };
     let loses_records = has_lost || elects_uncleanly || (is_wiped && left == 0);
     let read = if blocks_handlers { OperationImpact::Stops } else { read };
-    PartitionOutcome { write, read, loses_records, gives_up, reason }
+    PartitionOutcome { write, read, loses_records, gives_up, reason, inference }
 }
 
 /// Up to Kafka 2.6, request handlers block when a leader cannot write its ISR to ZooKeeper.

@@ -11,19 +11,11 @@ use machine::{SortedMap, SortedSet};
 use super::ToleranceOptions;
 use super::kinds::{NodeKinds, TopicKind};
 use super::losses::Loss;
-use super::reduced::{OperationImpact, PartitionOutcome};
+use super::reduced::{OperationImpact, OutcomeRank, PartitionOutcome};
 use crate::matrix::{
     Cell, Column, Example, ImpactLevel, LossOutcome, MatrixRow, MatrixSubject, SubjectImpact,
     SubjectKind,
 };
-
-/// Orders outcomes. Greater values are worse.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct OutcomeRank {
-    loses_records: bool,
-    write: OperationImpact,
-    read: OperationImpact,
-}
 
 /// What the subjects of a row have in common. Rows are sorted by these fields.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -130,7 +122,7 @@ impl ImpactTally {
         if !outcome.has_impact() {
             return;
         }
-        let PartitionOutcome { write, read, loses_records, gives_up, reason } = outcome;
+        let PartitionOutcome { write, read, loses_records, gives_up, reason, .. } = outcome;
 
         // Any outage counts for the cell, but only an intolerable one is listed as an impact below.
         let effect = &mut self.effects.last_mut().expect("`begin_column` was called")[subject];
@@ -139,7 +131,7 @@ impl ImpactTally {
         effect.loses_records |= loses_records;
         effect.write_pause_ms = effect.write_pause_ms.max(write.pause_ms());
         effect.read_pause_ms = effect.read_pause_ms.max(read.pause_ms());
-        let severity = OutcomeRank { loses_records, write, read };
+        let severity = outcome.rank();
         if effect.example.as_ref().is_none_or(|(worst, _)| severity > *worst) {
             effect.example = Some((severity, Example { loss: self.loss, subject, partition }));
         }

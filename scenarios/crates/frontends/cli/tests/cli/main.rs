@@ -30,6 +30,7 @@ mod up;
 mod user_files;
 mod user_settings;
 mod what_if;
+mod what_if_cells;
 
 use std::io::{BufRead, BufReader};
 use std::net::{TcpListener, TcpStream};
