@@ -5,6 +5,9 @@
 mod builder;
 #[cfg(feature = "guests")]
 mod documented;
+#[rustfmt::skip]
+mod exported;
+mod exporter;
 mod files;
 #[cfg(feature = "guests")]
 mod guest_clients;
