@@ -1,10 +1,12 @@
 //! Tests the lab itself: the reference solution passes, and each typical mistake fails.
 
+mod kafka;
 mod mistakes;
 mod reference;
 
-use lab::support::scenarios::{stage1, stage2, stage3, stage4};
-use rehearsal::{Run, Scenario};
+use lab::support::scenarios::{Scenarios, stage1, stage2, stage3, stage4};
+use lab::support::{Client, Value};
+use rehearsal::Run;
 
 use mistakes::*;
 use reference::{DurableReplica, Replica, SingleServer, read, read_one, write, write_one};
@@ -15,19 +17,38 @@ const LOST_ENTRY: &str = "lost an entry";
 const FAILED_SEEDS_MIN: usize = 10;
 
 #[track_caller]
-fn assert_fails(scenario: Scenario, reason: &str) {
-    let runs = scenario.run_unchecked().expect("the scenario is valid");
-    let failures = Vec::from_iter(runs.iter().filter_map(Run::guest_failure));
-    println!("{} of {} seeds fail", failures.len(), runs.len());
-    assert!(failures.len() >= FAILED_SEEDS_MIN);
-    for failure in failures {
-        assert!(failure.message.contains(reason), "{}", failure.message);
-    }
+fn assert_fails(scenarios: Scenarios, reason: &str) {
+    assert_fails_with_any(scenarios, &[reason]);
+}
 
-    let failure = scenario.holds().expect_err("some seeds fail");
-    println!("{failure:#}");
-    assert!(failure.shrunk_steps().is_some());
-    assert!(format!("{failure:#}").contains("\nReport: "));
+/// Every failure must give one of the reasons, because any other would mislead the student.
+#[track_caller]
+fn assert_fails_with_any(Scenarios(scenarios): Scenarios, reasons: &[&str]) {
+    let mut failed_seeds = 0;
+    for scenario in scenarios {
+        let runs = scenario.run_unchecked().expect("the scenario is valid");
+        let failures = Vec::from_iter(runs.iter().filter_map(Run::guest_failure));
+        println!("{} of {} seeds fail", failures.len(), runs.len());
+        for failure in &failures {
+            let message = &failure.message;
+            assert!(reasons.iter().any(|reason| message.contains(reason)), "{message}");
+        }
+
+        // The student sees the first failure.
+        if failed_seeds == 0
+            && let Some(run) = runs.iter().find(|run| run.guest_failure().is_some())
+        {
+            let failure = scenario.seed(run.seed).holds().expect_err("this seed fails");
+            println!("{failure:#}");
+            assert!(failure.shrunk_steps().is_some());
+            assert!(format!("{failure:#}").contains("\nReport: "));
+        }
+        failed_seeds += failures.len();
+        if failed_seeds >= FAILED_SEEDS_MIN {
+            return;
+        }
+    }
+    panic!("only {failed_seeds} seeds fail");
 }
 
 #[test]
@@ -84,6 +105,28 @@ fn stage2_rejects_overwriting_a_newer_entry() {
 #[test]
 fn stage2_rejects_a_version_without_a_query() {
     assert_fails(stage2::<Replica>(write_without_query), NOT_LINEARIZABLE);
+}
+
+#[test]
+fn stage2_rejects_a_hard_coded_majority() {
+    let write = async |client: &Client, value: Value| write_with_quorum(client, value, 2).await;
+    assert_fails(stage2::<Replica>(write), NOT_LINEARIZABLE);
+}
+
+#[test]
+fn stage3_rejects_a_hard_coded_majority() {
+    let read = async |client: &Client| read_with_quorum(client, 2).await;
+    assert_fails(stage3::<Replica>(write, read), NOT_LINEARIZABLE);
+}
+
+#[test]
+fn stage3_rejects_half_of_the_servers_as_a_majority() {
+    let half = |client: &Client| client.server_count().div_ceil(2);
+    let write = async move |client: &Client, value: Value| {
+        write_with_quorum(client, value, half(client)).await;
+    };
+    let read = async move |client: &Client| read_with_quorum(client, half(client)).await;
+    assert_fails(stage3::<Replica>(write, read), NOT_LINEARIZABLE);
 }
 
 #[test]

@@ -55,6 +55,20 @@ pub async fn write_without_writer(client: &Client, value: Value) {
     store(client, Entry { value, version }, majority(client)).await;
 }
 
+/// Takes `quorum` servers for a majority.
+pub async fn write_with_quorum(client: &Client, value: Value, quorum: usize) {
+    let counter = newest_of(client, quorum).await.version.counter + 1;
+    let version = Version { counter, writer: client.id() };
+    store(client, Entry { value, version }, quorum).await;
+}
+
+/// Takes `quorum` servers for a majority.
+pub async fn read_with_quorum(client: &Client, quorum: usize) -> Value {
+    let entry = newest_of(client, quorum).await;
+    store(client, entry, quorum).await;
+    entry.value
+}
+
 pub async fn read_first_reply(client: &Client) -> Value {
     let entry = newest_of(client, 1).await;
     store(client, entry, majority(client)).await;

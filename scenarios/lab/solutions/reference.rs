@@ -1,4 +1,4 @@
-//! A solution for all four stages.
+//! A solution for stages 1 to 4.
 
 use std::io;
 

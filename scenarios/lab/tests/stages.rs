@@ -1,7 +1,7 @@
 //! Tests your code for each stage. `cargo test stage1` runs the first test.
 
 use lab::support::scenarios;
-use lab::{stage1, stage2, stage3, stage4};
+use lab::{stage1, stage2, stage3, stage4, stage5};
 
 #[test]
 fn stage1() {
@@ -21,4 +21,16 @@ fn stage3() {
 #[test]
 fn stage4() {
     scenarios::stage4::<stage4::DurableReplica>(stage2::write, stage3::read).assert_holds();
+}
+
+#[test]
+fn stage5_lagging_follower() {
+    scenarios::stage5_lagging_follower::<stage5::PartitionLeader, stage5::ReplicaFetcher>()
+        .assert_holds();
+}
+
+#[test]
+fn stage5_leader_changes() {
+    scenarios::stage5_leader_changes::<stage5::PartitionLeader, stage5::ReplicaFetcher>()
+        .assert_holds();
 }

@@ -1,15 +1,14 @@
 //! Sends a request to all servers, and provides their replies as they arrive.
 
 use std::cell::RefCell;
-use std::io;
 use std::time::Duration;
 
-use rehearsal::guest::net::TcpStream;
 use rehearsal::guest::rand::{Rng, thread_rng};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::{sleep, timeout};
 
-use super::message::{Entry, Message, PORT, Value};
+use super::message::{Entry, Message, Value};
+use super::net::call;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(200);
 /// Longer than any run.
@@ -98,7 +97,7 @@ async fn call_with_retries(
 ) {
     loop {
         sleep(random_delay(request)).await;
-        if let Ok(Ok(reply)) = timeout(limit, call(&server, request)).await {
+        if let Ok(Ok(reply)) = timeout(limit, call(&server, &request)).await {
             // The client may have enough replies already.
             replies.send(reply).ok();
             return;
@@ -114,10 +113,4 @@ async fn call_with_retries(
 fn random_delay(request: Message) -> Duration {
     let is_slow = matches!(request, Message::Put(_)) && thread_rng().gen_ratio(1, 2);
     Duration::from_millis(thread_rng().gen_range(if is_slow { 50..300 } else { 1..20 }))
-}
-
-async fn call(server: &str, request: Message) -> io::Result<Message> {
-    let mut stream = TcpStream::connect((server, PORT)).await?;
-    request.send(&mut stream).await?;
-    Message::receive(&mut stream).await
 }

@@ -1,13 +1,8 @@
-//! What clients and servers send. Each message is one line of text, so that reports can show it.
+//! What clients and servers send.
 
 use std::fmt::{self, Display};
 use std::io::{self, ErrorKind};
 use std::str::FromStr;
-
-use rehearsal::guest::net::TcpStream;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-
-pub(super) const PORT: u16 = 7000;
 
 /// What the register holds. It starts as 0.
 pub type Value = u64;
@@ -59,22 +54,21 @@ pub(super) enum Message {
     Ack,
 }
 
-impl Message {
-    pub async fn send(self, stream: &mut TcpStream) -> io::Result<()> {
-        let line = match self {
-            Self::Get => "get\n".to_owned(),
-            Self::Has(entry) => format!("has {entry}\n"),
-            Self::Put(entry) => format!("put {entry}\n"),
-            Self::Ack => "ack\n".to_owned(),
-        };
-        stream.write_all(line.as_bytes()).await
+impl Display for Message {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Get => write!(f, "get"),
+            Self::Has(entry) => write!(f, "has {entry}"),
+            Self::Put(entry) => write!(f, "put {entry}"),
+            Self::Ack => write!(f, "ack"),
+        }
     }
+}
 
-    /// A connection carries only one message in each direction.
-    pub async fn receive(stream: &mut TcpStream) -> io::Result<Self> {
-        let mut line = String::new();
-        BufReader::new(stream).read_line(&mut line).await?;
-        let line = line.strip_suffix('\n').ok_or(ErrorKind::UnexpectedEof)?;
+impl FromStr for Message {
+    type Err = io::Error;
+
+    fn from_str(line: &str) -> io::Result<Self> {
         match line.split_once(' ').unwrap_or((line, "")) {
             ("get", "") => Ok(Self::Get),
             ("has", entry) => Ok(Self::Has(entry.parse()?)),

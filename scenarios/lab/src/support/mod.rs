@@ -2,7 +2,9 @@
 
 mod client;
 mod history;
+pub mod kafka;
 mod message;
+mod net;
 pub mod scenarios;
 mod server;
 

@@ -1,12 +1,13 @@
 //! The test of each stage: its servers, its faults, and the clients that call your code.
 
 use std::fmt::{self, Display};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rehearsal::Scenario;
-use rehearsal::build::ChaosFault::{Isolate, Pause, PowerLoss};
-use rehearsal::build::{RandomFaults, millis, random_faults};
+use rehearsal::build::ChaosFault::{self, Isolate, Pause, PowerLoss};
+use rehearsal::build::{millis, random_faults};
 use rehearsal::guest::rand::{Rng, random, thread_rng};
 use rehearsal::guest::{Shared, now};
 use tokio::sync::Mutex;
@@ -18,14 +19,20 @@ use super::history::{Access, History, Operation, seconds, start_checker};
 use super::message::Value;
 use super::server::{Server, serve};
 
-/// Each test runs the seeds from 1 to this one.
-const LAST_SEED: u64 = 100;
+pub use super::kafka::scenarios::{stage5_lagging_follower, stage5_leader_changes};
+
+/// The seeds of a stage's smallest cluster.
+const SEEDS: RangeInclusive<u64> = 1..=100;
+/// These are among [`SEEDS`], so that the replay of one gets past the smallest cluster.
+const SEEDS_OF_LARGER_CLUSTERS: RangeInclusive<u64> = 1..=25;
 const CLIENTS: u64 = 3;
 /// Random faults occur in the first half of a run.
 const DURATION: Duration = Duration::from_secs(16);
 const FAULTS_END: Duration = Duration::from_secs(DURATION.as_secs() / 2);
 /// How long an operation may take while a majority of the servers is available.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(2);
+/// A restart with empty memory is the subject of stage 4.
+const FAULTS_WITHOUT_RESTART: [ChaosFault; 2] = [Isolate, Pause];
 
 const HISTORY: Shared<History> = Shared::new("history");
 const TURNS: Shared<Arc<Mutex<()>>> = Shared::new("turns");
@@ -38,37 +45,72 @@ impl<F: AsyncFn(&Client, Value) + Copy + Send + Sync + 'static> WriteFn for F {}
 pub trait ReadFn: AsyncFn(&Client) -> Value + Copy + Send + Sync + 'static {}
 impl<F: AsyncFn(&Client) -> Value + Copy + Send + Sync + 'static> ReadFn for F {}
 
-pub fn stage1<S: Server>(write: impl WriteFn, read: impl ReadFn) -> Scenario {
+/// The scenarios of a stage, one for each number of servers.
+#[must_use = "run the scenarios with `assert_holds`"]
+pub struct Scenarios(pub Vec<Scenario>);
+
+impl Scenarios {
+    /// # Panics
+    /// At the first run that fails.
+    #[track_caller]
+    pub fn assert_holds(&self) {
+        for scenario in &self.0 {
+            scenario.assert_holds();
+        }
+    }
+}
+
+pub fn stage1<S: Server>(write: impl WriteFn, read: impl ReadFn) -> Scenarios {
     let stage = Stage { servers: 1, takes_turns: false, keeps_majority: false };
-    stage.scenario::<S>("one-server", random_faults().kinds([Pause]), write, read)
+    Scenarios(vec![stage.scenario::<S>("one-server", &[Pause], write, read).seeds(SEEDS)])
 }
 
-pub fn stage2<S: Server>(write: impl WriteFn) -> Scenario {
-    let stage = Stage { servers: 3, takes_turns: true, keeps_majority: true };
-    stage.scenario::<S>("majority-writes", minority_faults(), write, read_two_servers)
+pub fn stage2<S: Server>(write: impl WriteFn) -> Scenarios {
+    for_each_size("majority-writes", |name, servers| {
+        let stage = Stage { servers, takes_turns: true, keeps_majority: true };
+        stage.scenario::<S>(name, &FAULTS_WITHOUT_RESTART, write, read_majority)
+    })
 }
 
-pub fn stage3<S: Server>(write: impl WriteFn, read: impl ReadFn) -> Scenario {
-    let stage = Stage { servers: 3, takes_turns: false, keeps_majority: true };
-    stage.scenario::<S>("majority-reads", minority_faults(), write, read)
+pub fn stage3<S: Server>(write: impl WriteFn, read: impl ReadFn) -> Scenarios {
+    for_each_size("majority-reads", |name, servers| {
+        let stage = Stage { servers, takes_turns: false, keeps_majority: true };
+        stage.scenario::<S>(name, &FAULTS_WITHOUT_RESTART, write, read)
+    })
 }
 
-pub fn stage4<S: Server>(write: impl WriteFn, read: impl ReadFn) -> Scenario {
-    let stage = Stage { servers: 3, takes_turns: false, keeps_majority: false };
-    stage.scenario::<S>("power-loss", random_faults().kinds([PowerLoss]), write, read)
+pub fn stage4<S: Server>(write: impl WriteFn, read: impl ReadFn) -> Scenarios {
+    for_each_size("power-loss", |name, servers| {
+        let stage = Stage { servers, takes_turns: false, keeps_majority: false };
+        stage.scenario::<S>(name, &[PowerLoss], write, read)
+    })
 }
 
-/// No server is killed, because a restart with empty memory is the subject of stage 4.
-fn minority_faults() -> RandomFaults {
-    random_faults().kinds([Isolate, Pause]).at_once(1)
+/// No constant works as the majority of both three and five servers. With four servers, a half does
+/// not work either.
+fn for_each_size(name: &str, scenario: impl Fn(&str, usize) -> Scenario) -> Scenarios {
+    let sizes = [(3, SEEDS), (4, SEEDS_OF_LARGER_CLUSTERS), (5, SEEDS_OF_LARGER_CLUSTERS)];
+    let scenarios = sizes.map(|(servers, seeds)| {
+        scenario(&format!("{name}-{servers}-servers"), servers).seeds(seeds)
+    });
+    Scenarios(scenarios.into())
 }
 
-/// Returns the value that would survive if the slowest of three servers were lost now.
-async fn read_two_servers(client: &Client) -> Value {
+fn majority_of(servers: usize) -> usize {
+    servers / 2 + 1
+}
+
+/// Returns the value that would survive if the slowest minority of the servers were lost now.
+async fn read_majority(client: &Client) -> Value {
     let mut replies = client.get_from_all();
-    let first = replies.next().await;
-    let second = replies.next().await;
-    if second.version > first.version { second.value } else { first.value }
+    let mut newest = replies.next().await;
+    for _ in 1..majority_of(client.server_count()) {
+        let entry = replies.next().await;
+        if entry.version > newest.version {
+            newest = entry;
+        }
+    }
+    newest.value
 }
 
 #[derive(Clone, Copy)]
@@ -84,7 +126,7 @@ impl Stage {
     fn scenario<S: Server>(
         self,
         name: &str,
-        faults: RandomFaults,
+        kinds: &[ChaosFault],
         write: impl WriteFn,
         read: impl ReadFn,
     ) -> Scenario {
@@ -98,7 +140,11 @@ impl Stage {
             builder = builder.guest_client(&format!("client-{id}"), main);
         }
         let scenario = builder.build().expect("the scenario is valid");
-        scenario.chaos_with(faults).expect("the faults are valid").seeds(1..=LAST_SEED)
+        let mut faults = random_faults().kinds(kinds.iter().copied());
+        if self.keeps_majority {
+            faults = faults.at_once((self.servers - majority_of(self.servers)) as u64);
+        }
+        scenario.chaos_with(faults).expect("the faults are valid")
     }
 
     fn server_names(self) -> Vec<String> {

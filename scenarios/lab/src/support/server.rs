@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::io;
 
 use rehearsal::guest::fs::File;
-use rehearsal::guest::net::{TcpListener, TcpStream};
 use rehearsal::guest::{Shared, name};
-use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
-use super::message::{Entry, Message, PORT};
+use super::message::{Entry, Message};
+use super::net::{listen, send};
 
 /// A server handles one request at a time. An error fails the test.
 #[expect(async_fn_in_trait, reason = "the futures stay in one task, so they need not be `Send`")]
@@ -36,14 +35,7 @@ pub(super) async fn serve<S: Server>() -> io::Result<()> {
     let mut server = started.map_err(|error| io::Error::other(format!("cannot start: {error}")))?;
     check_recovery(server.get())?;
 
-    let listener = TcpListener::bind(("0.0.0.0", PORT)).await?;
-    let (sender, mut requests) = unbounded_channel();
-    tokio::spawn(async move {
-        while let Ok((stream, _)) = listener.accept().await {
-            tokio::spawn(queue_request(stream, sender.clone()));
-        }
-    });
-
+    let mut requests = listen().await;
     while let Some((request, mut stream)) = requests.recv().await {
         let reply = match request {
             Message::Get => Message::Has(server.get()),
@@ -55,15 +47,9 @@ pub(super) async fn serve<S: Server>() -> io::Result<()> {
             Message::Has(_) | Message::Ack => continue,
         };
         // If the connection has failed, the client retries.
-        reply.send(&mut stream).await.ok();
+        send(&mut stream, &reply).await.ok();
     }
     Ok(())
-}
-
-async fn queue_request(mut stream: TcpStream, queue: UnboundedSender<(Message, TcpStream)>) {
-    if let Ok(request) = Message::receive(&mut stream).await {
-        queue.send((request, stream)).ok();
-    }
 }
 
 fn check_recovery(recovered: Entry) -> io::Result<()> {
