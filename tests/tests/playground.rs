@@ -93,3 +93,19 @@ fn invalid_actions_are_rejected() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn an_action_excuses_only_the_steps_that_it_has_made_pointless() {
+    let verdict_with = |step: &str| {
+        let source = format!(
+            "name = 't'\nduration = '20s'\ncluster.zookeeper = 3\ntimeline.steps = [{step}]"
+        );
+        let playground = Playground::of_scenario(&source, "t.toml").expect("it is valid");
+        let kill = ManualAction::Node("kill".into(), "zk-1".into());
+        let fork = Fork { extra_minutes: 0, actions: vec![(5_000_000, kill)] };
+        let traffic = runner::TrafficWindow::complete(machine::Instant::from_micros(AT));
+        playground.run_with_report(&fork, 1, traffic, &|_| ()).expect("it runs").0.verdict
+    };
+    assert!(verdict_with("{ at = '10s', do = 'kill', nodes = 'zk-1' }").is_pass());
+    assert!(!verdict_with("{ when = 'zk-2 is down', do = 'pause', nodes = 'zk-3' }").is_pass());
+}

@@ -135,8 +135,6 @@ test("steps that an action makes pointless are labelled, and the export passes @
   const steps = `timeline.steps = [
     { at = "5s", do = "stop", nodes = "zk-3" },
     { at = "15s", do = "start", nodes = "zk-3" },
-    { id = "never", when = "zk-2 is down", do = "pause", nodes = "zk-1" },
-    { at = "never + 1s", do = "resume", nodes = "zk-1" },
   ]`;
   await openRun(page, "small", { subject: { scenario: scenario + steps } });
   await inject(page, "zk-3", "Start");

@@ -114,7 +114,7 @@ impl Playground {
         Ok(Self { scenario, cluster, imported: Vec::new() })
     }
 
-    /// Like [`Self::of_cluster`], for a scenario that has only its `[cluster]` and `[hosts]` tables.
+    /// Like [`Self::of_cluster`], for a scenario with only its `[cluster]` and `[hosts]` tables.
     /// `imported` is the cluster of the files that it lists.
     ///
     /// # Errors
@@ -213,18 +213,29 @@ impl Playground {
         let mut scenario = self.scenario_to_run(fork)?;
         let mut run = execute(&scenario);
 
-        if let Some((first_action, _)) = fork.actions.first()
-            && let Some(relaxed) = relax_steps(&scenario, &run, *first_action)
+        if run.verdict == Verdict::Inconclusive
+            && !fork.actions.is_empty()
+            && has_step_reason(&run)
+            && self.steps_work_without_actions(fork, seed)?
+            && let relaxed = relax_steps(&scenario, &run)
             && relaxed.check(&self.cluster).is_empty()
         {
             let again = execute(&relaxed);
-            // Only the verdict may change, because the user has seen the events.
-            if again.fingerprint == run.fingerprint {
+            // The user has seen the events, and only the reasons about steps may go away.
+            if again.fingerprint == run.fingerprint && other_reasons(&again).eq(other_reasons(&run))
+            {
                 (scenario, run) = (relaxed, again);
             }
         }
         let saved = record::record(&scenario, &self.cluster, &run, &self.imported);
         Ok((run, saved))
+    }
+
+    /// Otherwise the scenario itself has a mistake, which no action excuses.
+    fn steps_work_without_actions(&self, fork: &Fork, seed: u64) -> Result<bool, PlaygroundError> {
+        let untouched = Fork { extra_minutes: fork.extra_minutes, actions: Vec::new() };
+        let (run, _) = self.run(&untouched, seed, &mut RunObserver::default())?;
+        Ok(!has_step_reason(&run))
     }
 
     fn scenario_to_run(&self, fork: &Fork) -> Result<Scenario, PlaygroundError> {
@@ -350,32 +361,34 @@ fn by_hand(step: Step, at: Duration) -> Step {
     step.at(at).best_effort(true)
 }
 
-/// The user's actions can make scripted steps pointless, such as the start of a node that the user
-/// has already started. If that is why `run` is inconclusive, returns the scenario with best-effort
-/// steps, and without those that never fired.
-fn relax_steps(scenario: &Scenario, run: &Run, first_action_micros: u64) -> Option<Scenario> {
+fn is_about_steps(kind: &InconclusiveKind) -> bool {
     use InconclusiveKind::{
         RollUnfinished, StepFailed, StepHadNoEffect, StepIncomplete, StepNotExecuted,
     };
-    let about_steps =
-        [RollUnfinished, StepFailed, StepHadNoEffect, StepIncomplete, StepNotExecuted];
-    let mut reasons = run.inconclusive_reasons.iter();
-    if run.verdict != Verdict::Inconclusive || !reasons.any(|it| about_steps.contains(&it.kind)) {
-        return None;
-    }
+    matches!(kind, RollUnfinished | StepFailed | StepHadNoEffect | StepIncomplete | StepNotExecuted)
+}
 
+fn has_step_reason(run: &Run) -> bool {
+    run.inconclusive_reasons.iter().any(|reason| is_about_steps(&reason.kind))
+}
+
+fn other_reasons(run: &Run) -> impl Iterator<Item = &InconclusiveKind> {
+    run.inconclusive_reasons.iter().map(|reason| &reason.kind).filter(|kind| !is_about_steps(kind))
+}
+
+/// The user's actions can make scripted steps pointless, such as the start of a node that the user
+/// has already started. Returns the scenario with best-effort steps, and without those that never
+/// fired.
+fn relax_steps(scenario: &Scenario, run: &Run) -> Scenario {
     let mut relaxed = scenario.clone();
     relaxed.steps.retain(|step| run.steps.iter().any(|executed| executed.id == *step.id));
     for step in &mut relaxed.steps {
-        let idle = run.steps.iter().find(|it| it.id == *step.id && !it.had_effect());
-        step.is_best_effort |= match idle {
-            // An earlier one is a mistake in the scenario, which no action excuses.
-            Some(idle) => idle.at.as_micros() >= first_action_micros.into(),
-            // A best-effort step would not wait for a stopping process before it starts it.
-            None => !matches!(step.action.kind, ActionKind::Start | ActionKind::Stop),
-        };
+        let is_idle = run.steps.iter().any(|it| it.id == *step.id && !it.had_effect());
+        // A best-effort step would not wait for a stopping process before it starts it.
+        let waits = matches!(step.action.kind, ActionKind::Start | ActionKind::Stop);
+        step.is_best_effort |= is_idle || !waits;
     }
-    Some(relaxed)
+    relaxed
 }
 
 /// Keeps steps such as `end - 5s` at their times when the run gets longer.
