@@ -140,7 +140,9 @@ export function OwnFiles() {
           <Findings findings={findings.filter((finding) => !isError(finding))} />
         </details>
       )}
-      {page && <iframe title={t("site-result")} sandbox="allow-scripts" srcdoc={page} />}
+      {page && (
+        <iframe title={t("site-result")} sandbox="allow-scripts allow-downloads" srcdoc={page} />
+      )}
     </>
   );
 }

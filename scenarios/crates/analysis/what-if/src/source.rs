@@ -6,7 +6,7 @@ use std::path::{Component, Path, PathBuf, absolute};
 
 use cluster::diagnostic::Diagnostic;
 use cluster::{Cluster, Fact};
-use import::{ImportOptions, Source, import_files_with, import_sources_with};
+use import::{ImportOptions, Source, import_files_with, import_own_sources};
 
 use kafka_wire::release::KafkaRelease;
 use report::not_simulated::NotSimulated;
@@ -68,7 +68,7 @@ pub fn source_of_files(files: &[Source]) -> Result<SourceCluster, ScenarioError>
     let options = ImportOptions::default();
     let (toml_files, imported): (Vec<_>, Vec<_>) =
         files.iter().cloned().partition(|file| file.name.ends_with(".toml"));
-    let import = |_: &[PathBuf], options: &ImportOptions| import_sources_with(&imported, options);
+    let import = |_: &[PathBuf], options: &ImportOptions| import_own_sources(&imported, options);
     if let Some(Source { name, text }) = toml_files.first() {
         return source_with(scenario::read_cluster(text, name)?, &options, &import);
     }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use cluster::{Cluster, ImportOptions};
-use import::{Source, essentials, import_sources_with, is_unrelated};
+use import::{Source, essentials, import_own_sources, is_unrelated};
 use lessons::playground::Playground;
 use scenario::target_cluster::{cluster_files, import_options};
 use scenario::{Scenario, ScenarioError, record};
@@ -39,16 +39,23 @@ impl OwnFiles {
             if is_toml(file) { has_key(file, "cluster") } else { !is_unrelated(file) }
         };
         // If no file is of any use, the importer's errors say why.
-        let has_related = files.iter().any(is_related);
-        let (related, unrelated): (Vec<_>, Vec<_>) =
-            files.into_iter().partition(|file| !has_related || is_related(file));
-        let (mut tomls, cluster_files): (Vec<_>, Vec<_>) = related.into_iter().partition(is_toml);
+        let recognised = Vec::from_iter(files.iter().filter(|file| is_related(file)));
+        // A file of any format may be referred to, such as an `env_file`.
+        let is_needed = |file: &&Source| {
+            let name = file.name.rsplit('/').next().unwrap_or_default();
+            recognised.is_empty()
+                || recognised.iter().any(|other| other.name == file.name)
+                || !is_toml(file) && recognised.iter().any(|other| other.text.contains(name))
+        };
+        let (related, unrelated): (Vec<_>, Vec<_>) = files.iter().partition(is_needed);
+        let (mut tomls, cluster_files): (Vec<_>, Vec<_>) =
+            related.into_iter().cloned().partition(is_toml);
         if let [first, second, ..] = &tomls[..] {
             let message = format!("`{}` and `{}` each define a cluster", first.name, second.name);
             return Err(ScenarioError::in_file(&second.name, message).with_help("remove one"));
         }
 
-        let unrelated = unrelated.into_iter().map(|file| file.name).collect();
+        let unrelated = unrelated.into_iter().map(|file| file.name.clone()).collect();
         let files = Self { toml: tomls.pop(), cluster_files, unrelated };
         files.check_listed_files()?;
         Ok(files)
@@ -80,8 +87,7 @@ impl OwnFiles {
     }
 
     fn import(&self, options: &ImportOptions) -> Result<Cluster, ScenarioError> {
-        let source_files = self.cluster_file_names().into_iter().map(PathBuf::from).collect();
-        Ok(Cluster { source_files, ..import_sources_with(&self.cluster_files, options)? })
+        Ok(import_own_sources(&self.cluster_files, options)?)
     }
 
     /// The scenario among the files or, without one, a load on their cluster.

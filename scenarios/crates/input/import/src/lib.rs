@@ -288,6 +288,19 @@ pub fn import_sources_with(
     )
 }
 
+/// Like [`import_sources_with`], for a user's own files. As with files on disk, the cluster lists
+/// them as its sources, so that a setting such as a throttle counts as part of its present state.
+///
+/// # Errors
+/// As for [`import_sources_with`].
+pub fn import_own_sources(
+    sources: &[Source],
+    options: &ImportOptions,
+) -> Result<Cluster, Vec<Diagnostic>> {
+    let source_files = sources.iter().map(|source| PathBuf::from(&source.name)).collect();
+    Ok(Cluster { source_files, ..import_sources_with(sources, options)? })
+}
+
 fn read_error(name: &str, cause: impl std::fmt::Display) -> Diagnostic {
     file_error(FindingCode::UnusableFile, name, format!("cannot read `{name}`: {cause}"))
 }
