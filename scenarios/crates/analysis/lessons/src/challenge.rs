@@ -128,8 +128,8 @@ impl Lesson {
         self.variant(variants)
     }
 
-    /// Grades an attempt at the challenge. The fork's extra minutes, and the moves in them, are not
-    /// simulated.
+    /// Grades an attempt at the challenge. The fork's extra minutes are not simulated, so an
+    /// attempt with a move in them does not solve it.
     ///
     /// # Errors
     /// An option, a move or a goal is invalid for the scenario.
@@ -147,7 +147,8 @@ impl Lesson {
         moves.actions.retain(|(at, _)| *at < grader.end_micros());
 
         let evaluation = grader.evaluate(&moves)?;
-        let is_reached = evaluation.meets_goals() && fork.moves() <= challenge.moves;
+        let is_in_time = moves.moves() == fork.moves();
+        let is_reached = evaluation.meets_goals() && is_in_time && fork.moves() <= challenge.moves;
         let is_minimal = if is_reached && challenge.minimal {
             Some(grader.needs_every_move(&moves)?)
         } else {

@@ -40,7 +40,7 @@ impl OwnFiles {
         };
         // If no file is of any use, the importer's errors say why.
         let recognised = Vec::from_iter(files.iter().filter(|file| is_related(file)));
-        // A file of any format may be referred to, such as an `env_file`.
+        // Skipping a file that another refers to, such as an `env_file`, could change the result.
         let is_needed = |file: &&Source| {
             let name = file.name.rsplit('/').next().unwrap_or_default();
             recognised.is_empty()

@@ -69,6 +69,16 @@ fn waiting_does_not_solve_a_challenge_with_a_deadline() {
 }
 
 #[test]
+fn a_move_in_the_extra_minutes_fails_the_attempt() {
+    let lesson = Lesson::parse(&built_in_lessons()[0]).expect("the lesson is valid");
+    let Attempt { options, mut fork } = lesson.solution().expect("the lesson has a challenge");
+    let kill = lessons::playground::ManualAction::Node("kill".into(), "zk-5".into());
+    fork.actions.push((100_000_000, kill));
+    fork.extra_minutes = 1;
+    assert!(!lesson.grade(&options, &fork, 1).expect("the attempt is valid").is_solved);
+}
+
+#[test]
 #[ignore = "full suite"]
 fn waiting_solves_no_challenge() {
     for source in built_in_lessons() {
@@ -163,4 +173,15 @@ fn puzzle_authoring_errors_are_reported() {
         assert_has(&(output.out + &output.err), &[expected]);
         assert_eq!(output.code, Some(code), "{by}");
     }
+}
+
+#[test]
+fn a_dropped_file_that_another_refers_to_is_never_skipped() {
+    let compose = "services:\n  zk:\n    image: zookeeper:3.8\n    env_file: zk.vars\n";
+    let files = [("compose.yml", compose), ("zk.vars", "TZ=UTC\n"), ("notes.md", "# Notes\n")];
+    let files = files.map(|(name, text)| serde_json::json!({ "name": name, "text": text }));
+    let request = serde_json::json!({ "mask": files }).to_string();
+    let answer = web::Backend::default().handle(request.as_bytes(), &|_| ());
+    assert!(answer.contains("the format of `zk.vars` is not recognised"), "{answer}");
+    assert!(!answer.contains("notes.md"), "{answer}");
 }
