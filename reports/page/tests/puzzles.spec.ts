@@ -152,3 +152,13 @@ test("a solved puzzle is accessible on a phone", async ({ page }) => {
   await expectToFit(page);
   expect((await new AxeBuilder({ page }).analyze()).violations).toEqual([]);
 });
+
+test("a failed request after a reload does not erase the moves @smoke", async ({ page }) => {
+  await visit(page, "#puzzle/stale-read");
+  await makeMove(page, DEVICES.mouse, "Kill: zk-1");
+  await page.route("**/ask", (route) => route.abort(), { times: 1 });
+  await page.reload();
+  await expect(page.getByRole("alert")).toBeVisible();
+  await page.reload();
+  await expect(movesOf(page)).toHaveCount(1);
+});

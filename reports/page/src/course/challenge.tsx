@@ -5,7 +5,7 @@ import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect } from "preact/hooks";
 
-import { ask, problem, type Fork } from "../shared/backend";
+import { ask, isRejected, problem, type Fork } from "../shared/backend";
 import type { LessonEntry } from "../shared/contents";
 import { challengeAttempts, type ChallengeAttempt } from "./attempts";
 import type { Challenge, Lesson } from "./course";
@@ -104,8 +104,8 @@ function Attempt({ entry, lesson, challenge, children }: Props & { challenge: Ch
   const begin = async (): Promise<void> => {
     const defaults = options.value;
     const saved = challengeAttempts.get(lesson.name);
-    // Without a problem, the run was cancelled because the learner has left the page.
-    if (saved && ((await load(saved.options, saved)) || !problem.value)) return;
+    // After a cancellation, a new attempt would replace the saved one.
+    if (saved && ((await load(saved.options, saved)) || !isRejected.value)) return;
     if ((await load(defaults)) && saved) problem.value = t("site-moves-not-restored");
   };
   useEffect(() => void begin(), []);

@@ -4,7 +4,7 @@
 import { signal } from "@preact/signals";
 
 import { active, open, runs } from "../playground/forks";
-import { problem, type PuzzleServer } from "../shared/backend";
+import { isRejected, problem, type PuzzleServer } from "../shared/backend";
 import type { Puzzle } from "../shared/contents";
 import { t } from "../shared/language";
 import { linkErrorOf } from "../shared/link";
@@ -42,13 +42,12 @@ export class PuzzleMoves {
     const shared = decodeMoves(linked);
     if (shared) {
       this.isFromLink.value = true;
-      // Without a problem, the run was cancelled because the learner has left the page.
-      if ((await this.load([shared])) || !problem.value) return;
+      if ((await this.load([shared])) || !isRejected.value) return;
       this.isFromLink.value = false;
     }
     if (await this.load(this.saved())) {
       if (linked) problem.value = t(linkErrorOf(linked));
-    } else if (problem.value && (await this.load([[]]))) {
+    } else if (isRejected.value && (await this.load([[]]))) {
       problem.value = t("site-moves-not-restored");
     }
   }
@@ -62,11 +61,13 @@ export class PuzzleMoves {
   adopt(): void {
     const { actions } = active.value.fork;
     if (this.isReplaying || encodeMoves(actions) === encodeMoves(this.list)) return;
-    const [at] = actions.at(-1)!;
-    // The controls fork the run at the move, without what came later.
-    const later = this.list.filter(([time]) => time >= at);
-    this.save([...this.history.value, [...actions, ...later]]);
-    if (later.length > 0 || runs.value.length > 1) this.replay(this.list, at, "buggy");
+    // The controls fork the run at the move, so the run may lack other moves.
+    const move = actions.at(-1)!;
+    if (this.list.some((known) => encodeMoves([known]) === encodeMoves([move]))) return;
+    const moves = [move, ...this.list].sort(([a], [b]) => a - b);
+    this.save([...this.history.value, moves]);
+    const isComplete = moves.length === actions.length && runs.value.length === 1;
+    if (!isComplete) this.replay(moves, move[0], "buggy");
   }
 
   async remove(index: number): Promise<void> {

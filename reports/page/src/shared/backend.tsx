@@ -56,6 +56,8 @@ type Request =
 type Transport = (request: string, signal: AbortSignal) => Promise<string>;
 
 export const problem = signal("");
+/** Whether the simulator rejected the last request, which was neither cancelled nor lost. */
+export const isRejected = signal(false);
 /** The progress of the current request, or `undefined` if no request is in flight. */
 const progress = signal<number | undefined>(undefined);
 const isLoading = signal(false);
@@ -127,11 +129,13 @@ export async function loadSimulator(file: string): Promise<void> {
 export function ask<T>(request: Request): Promise<T | undefined> {
   const { signal } = aborter;
   const answered = queue.then(async () => {
+    isRejected.value = false;
     if (signal.aborted) return undefined;
     progress.value = 0;
     try {
       const answer = JSON.parse(await transport(JSON.stringify(request), signal));
       problem.value = answer.error ?? "";
+      isRejected.value = answer.error !== undefined;
       return answer.error === undefined ? (answer as T) : undefined;
     } catch {
       if (signal.aborted) return undefined;

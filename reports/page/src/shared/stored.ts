@@ -43,7 +43,8 @@ export function stored<T>(
   scope: Scope = "browser",
 ): Stored<T> {
   const value = signal(initial);
-  const isSaved = signal(true);
+  /** The changes that could not be saved. They apply on top of whatever another tab saves. */
+  const unsaved = signal<((latest: T) => T)[]>([]);
   // Even naming a storage throws if the browser blocks it.
   const storage = (): Storage => (scope === "tab" ? sessionStorage : localStorage);
 
@@ -52,8 +53,7 @@ export function stored<T>(
     try {
       const found = read(storage(), key, initial, isValid);
       if (found === undefined) hasUnreadableItem.value = true;
-      // Otherwise memory has changes that storage lacks.
-      else if (isSaved.peek()) value.value = found;
+      else value.value = unsaved.peek().reduce((latest, change) => change(latest), found as T);
       return found !== undefined;
     } catch {
       return false;
@@ -78,12 +78,12 @@ export function stored<T>(
       return value.value;
     },
     get isSaved(): boolean {
-      return isSaved.value;
+      return unsaved.value.length === 0;
     },
     update(change: (latest: T) => T): void {
       const isWritable = load();
       value.value = change(value.peek());
-      isSaved.value = isWritable && save();
+      unsaved.value = isWritable && save() ? [] : [...unsaved.peek(), change];
     },
   };
 }
