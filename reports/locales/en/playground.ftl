@@ -42,7 +42,6 @@ live-isolate = Isolate
 live-kill = Kill
 live-masked-files = After the reload, the runs use copies of your files that have only the simulated settings.
 live-needs-files = The scenario comes in an archive with { $files }, whose secrets are not masked. For the Rust test, copy those files next to Cargo.toml, and enable the feature “import”.
-live-no-effect = { $step } (no effect)
 live-no-files = Your files could not be kept in this tab. Add them again under Your cluster.
 live-no-more-events = No more events.
 live-pause = Pause

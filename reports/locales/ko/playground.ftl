@@ -42,7 +42,6 @@ live-isolate = 네트워크 차단
 live-kill = 강제 종료
 live-masked-files = 새로 고친 뒤에는 시뮬레이션하는 설정만 남긴 파일 사본으로 실행합니다.
 live-needs-files = 시나리오는 다음 파일과 함께 압축 파일로 내려받으며, 비밀 정보는 가려지지 않습니다: { $files }. Rust 테스트에서는 이 파일을 Cargo.toml 옆에 복사하고 “import” 기능을 켜세요.
-live-no-effect = { $step } (효과 없음)
 live-no-files = 이 탭에 파일을 보관하지 못했습니다. 내 클러스터에서 다시 추가하세요.
 live-no-more-events = 이후 이벤트가 없습니다.
 live-pause = 일시 정지

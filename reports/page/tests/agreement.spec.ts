@@ -72,7 +72,7 @@ async function expectStatus(page: Page, { impact }: any, time: number) {
   expect(status.match(/\w+\(\w+\)/g) ?? [], status).toEqual([...new Set(unavailable)].sort());
   const lost = await lostRecords(page);
   expect(status.includes("records were lost"), status).toBe(lost > 0);
-  if (unavailable.length + lost > 0) expect(status).not.toContain("No client is affected");
+  if (unavailable.length + lost > 0) expect(status).not.toContain("No client has an outage");
 
   const offline = impact.partitions.filter(lastsAt(time)).some((it: any) => {
     return it.partition === "orders-0" && it.state === "offline";

@@ -51,6 +51,13 @@ test("only the records lost so far are counted, next to the outage @both", async
   await expect(page.locator(".timeline")).not.toContainText("761");
 });
 
+test("the lane of a loss appears only with the loss @both", async ({ page }) => {
+  await openSession(page, library("leader-partitioned-from-zookeeper"), [], 30);
+  await expect(page.locator(".timeline")).not.toContainText(/Lost records|Incidents/);
+  await button(page, "+10 s").click();
+  await expect(page.locator(".timeline")).toContainText(/Lost records.*Incidents/);
+});
+
 test("a short bar names its leader, not its epoch @both", async ({ page }) => {
   // By now, the bar of kafka-3 and epoch 2 has room for the name or only for its number.
   await openSession(page, library("leader-partitioned-from-zookeeper"), [], 50);

@@ -5,7 +5,9 @@
 //! counters change with every record, so they are recorded in a [`Column`], only at the sample
 //! times in [`Recording::samples`]. Both are delta-encoded to keep the JSON small.
 
-use locales::Message;
+use std::collections::BTreeMap;
+
+use locales::{Message, message};
 use serde::{Serialize, Serializer};
 
 use crate::log_contents::{LogSpan, SpanValue, ZnodeState};
@@ -39,6 +41,9 @@ pub struct Recording {
     pub partitions: Vec<Partition>,
     /// The records of user topics that are lost so far: what the run would report if it ended.
     pub lost: Column,
+    /// The sample time from which each topic has had lost records with each cause.
+    #[serde(skip)]
+    pub loss_starts: BTreeMap<(String, String), u64>,
     pub clients: Vec<Client>,
     /// The processes of the application under test.
     pub instances: Vec<Instance>,
@@ -442,7 +447,12 @@ impl Events {
                 TimelineKind::Violation => 'x',
             });
             events.who.push(index_of(&mut events.names, &line.node));
-            events.texts.push(line.message.clone());
+            events.texts.push(match line.kind {
+                TimelineKind::IdleStep => {
+                    message!("idle-step", "{@step} (no effect)", step = line.message)
+                }
+                _ => line.message.clone(),
+            });
             let rule = line.rule.map(|rule| index_of(&mut events.rules, &rule.message()) as i64);
             events.rule.push(rule.unwrap_or(-1));
             let partition = line.partition.as_ref().map(|name| index_of(&mut events.names, name));

@@ -163,7 +163,6 @@ export interface Variables {
   "live-kill": never;
   "live-masked-files": never;
   "live-needs-files": "files";
-  "live-no-effect": "step";
   "live-no-files": never;
   "live-no-more-events": never;
   "live-no-response": never;

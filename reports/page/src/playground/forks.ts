@@ -9,7 +9,7 @@ import { contents } from "../shared/contents";
 import { t } from "../shared/language";
 import { ACTIONS_MAX, FORKS_MAX, type Link } from "../shared/link";
 import { isPlaying, isWaiting, prefersReducedMotion, scene } from "../shared/playback";
-import { decodeReport, type Localizable, type Report } from "../shared/report";
+import { decodeReport, type Report } from "../shared/report";
 import { cursor, horizon, moveTo, show } from "../shared/state";
 
 /** The run is extended if less time than this is left after an action, in µs. */
@@ -29,8 +29,6 @@ export interface Run {
   fingerprint: string;
   /** Set if the scenario is a saved run, and the user has not changed it. */
   saved_run: { replay: string; message: string } | null;
-  /** The indices of the recording's steps that had no effect. */
-  idle_steps: number[];
   scenario: string;
   test: string;
   command: string;
@@ -115,19 +113,7 @@ async function simulate(fork: Fork, trafficFrom: number): Promise<Run | undefine
 }
 
 function decodeRun(answer: Run, fork: Fork): Run {
-  labelIdleSteps(answer);
   return { ...answer, fork, report: decodeReport(answer.report), horizon: 0 };
-}
-
-function labelIdleSteps({ report, idle_steps }: Run): void {
-  const { events, steps } = report.recording;
-  const label = (step: Localizable): Localizable => ({ id: "live-no-effect", args: { step } });
-  const stepEvents = [...events.kinds.matchAll(/!/g)];
-  for (const index of idle_steps) {
-    const [step, event] = [steps[index]!, stepEvents[index]!.index];
-    step.action = label(step.action);
-    events.texts[event] = label(events.texts[event]!);
-  }
 }
 
 /**

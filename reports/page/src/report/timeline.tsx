@@ -123,10 +123,13 @@ function Legend({ report: { lanes, recording } }: { report: Report }) {
   );
 }
 
+function isHarm(bar: Bar): boolean {
+  return bar.look === "failure" || bar.look === "incident";
+}
+
 /** Whether a lane shows no trouble, and no change after the first step. */
 function isQuiet({ bars }: Lane, { steps, end }: Recording): boolean {
   const from = steps[0]?.at ?? end;
-  const isHarm = (bar: Bar) => bar.look === "failure" || bar.look === "incident";
   const isSteady = (bar: Bar) =>
     bar.from < from && bar.to === end && ["works", "session", "led"].includes(bar.look);
   return bars.every((bar) => isSteady(bar) || (bar.to < from && !isHarm(bar)));
@@ -164,7 +167,10 @@ export function Timeline(props: TimelineProps) {
   const [element, width] = useWidth<HTMLDivElement>();
   const showsAll = useSignal(false);
   const compared = useSignal(-1);
-  const all = report.lanes;
+  // A lane that exists only for a loss or an incident would give away the future.
+  const isRevealed = ({ bars: [first] }: Lane) =>
+    !first || !isHarm(first) || first.from <= (props.horizon?.value ?? Infinity);
+  const all = report.lanes.filter(isRevealed);
   // In a live run, it is not known yet in which lanes something will happen.
   const lanesMax = props.horizon ? Infinity : DENSE_LANES_MAX;
   const usual = isDense

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 
 use locales::{Message, message};
 use report::condition::{Phase, SAMPLE_INTERVAL};
-use report::impact::{Impact, PartitionState, QuorumKind};
+use report::impact::{Impact, PartitionState, QuorumKind, StallKind};
 use report::incident::{Incident, IncidentKind, IncidentSubject};
 use report::run::{Run, Symptom};
 use report::run_data;
@@ -170,15 +170,28 @@ fn label(incident: &Incident<'_>, impact: &Impact) -> Message {
             _ => message!("incident-under-min-isr", "{name} under min ISR"),
         },
         IncidentKind::CommitOutage => message!("incident-commits", "commit outage of {name}"),
-        IncidentKind::Stall if name.is_empty() => {
-            message!("incident-migration", "stall of the migration")
-        }
-        IncidentKind::Stall => message!("incident-stall", "stall of {name}"),
+        IncidentKind::Stall => stall_label(impact.stalls[incident.index].kind, name),
         IncidentKind::FailedOperation => message!("incident-failed", "failure of step {name}"),
         IncidentKind::BlockedOperation => message!("incident-blocked", "wait of step {name}"),
         IncidentKind::StaleReads => message!("incident-stale-reads", "stale reads of {name}"),
         IncidentKind::LockHandover => message!("incident-handover", "handover of {name}"),
         IncidentKind::SharedLock => message!("incident-shared-lock", "two holders of {name}"),
         IncidentKind::ExpiredSession => message!("incident-expiry", "expired session of {name}"),
+    }
+}
+
+fn stall_label(kind: StallKind, name: &str) -> Message {
+    match kind {
+        StallKind::QuorumMember | StallKind::Broker | StallKind::Roll => {
+            message!("incident-stall", "stall of {name}")
+        }
+        StallKind::Startup => message!("incident-startup", "long startup of {name}"),
+        StallKind::Shutdown => message!("incident-shutdown", "long shutdown of {name}"),
+        StallKind::Replica => message!("incident-replica", "stall of a replica of {name}"),
+        StallKind::Reassignment => message!("incident-reassignment", "long reassignment of {name}"),
+        StallKind::Deletion => message!("incident-deletion", "long deletion of {name}"),
+        StallKind::Migration | StallKind::DualWrite => {
+            message!("incident-migration", "stall of the migration")
+        }
     }
 }

@@ -17,7 +17,7 @@ use serde::{Serialize, Serializer};
 
 use super::client_groups::{self, ClientGroup, ClientImpact, ClientOutage, ClientRow};
 use super::incidents::ShownIncident;
-use super::losses;
+use super::losses::{self, TopicLoss};
 
 /// The maximum number of lanes for overlapping steps.
 const STEP_LANES_MAX: usize = 6;
@@ -216,13 +216,7 @@ fn lost_records(run: &Run, recording: &Recording) -> Vec<Lane> {
         }
     }
 
-    let of_users = || recording.partitions.iter().filter(|partition| !partition.is_internal);
-    for (topic, records, _) in losses::without_offsets(run, recording) {
-        // Such a loss shows when the total exceeds what the partitions have lost.
-        let first = recording.lost.changes(&recording.samples).find(|(at, total)| {
-            *total > of_users().map(|it| it.lost.at(&recording.samples, *at)).sum()
-        });
-        let at = first.map_or(recording.end, |(at, _)| at);
+    for TopicLoss { topic, records, at, .. } in losses::without_offsets(run, recording) {
         lanes.push((
             false,
             Reverse(records),
@@ -264,6 +258,7 @@ fn fold(mut lanes: Vec<Lane>) -> Vec<Lane> {
         lane.is_folded = true;
         bars.extend(lane.bars.iter().map(|bar| Bar { text: Message::default(), ..bar.clone() }));
     }
+    bars.sort_by_key(|bar| bar.from);
     let name = and_more(lanes.len() - UNFOLDED_MAX);
     lanes.insert(UNFOLDED_MAX, Lane { name, bars, ..lanes[0].clone() });
     lanes

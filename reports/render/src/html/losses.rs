@@ -11,9 +11,16 @@ const HEADINGS: [&str; 7] =
     ["partition", "offsets", "records", "producer", "acknowledged", "lost", "cause"];
 const UNKNOWN: &str = "–";
 
-/// The losses of user topics that no leader has shown, and that therefore have no offsets: a topic,
-/// a number of records and their cause.
-pub fn without_offsets<'r>(run: &'r Run, recording: &Recording) -> Vec<(&'r str, u64, &'r str)> {
+/// A loss in a user topic that no leader has shown, and that therefore has no offsets.
+pub struct TopicLoss<'r> {
+    pub topic: &'r str,
+    pub records: u64,
+    pub cause: &'r str,
+    /// When it began, in µs.
+    pub at: u64,
+}
+
+pub fn without_offsets<'r>(run: &'r Run, recording: &Recording) -> Vec<TopicLoss<'r>> {
     let mut found = Vec::new();
     for total in run.impact.data_losses() {
         let partitions = recording.partitions.iter().filter(|partition| {
@@ -24,7 +31,9 @@ pub fn without_offsets<'r>(run: &'r Run, recording: &Recording) -> Vec<(&'r str,
             .filter(|loss| loss.cause.unwrap_or(UNEXPLAINED_LOSS) == total.cause);
         let rest = total.records.saturating_sub(listed.map(|loss| loss.records).sum());
         if rest > 0 {
-            found.push((&*total.topic, rest, &*total.cause));
+            let start = recording.loss_starts.get(&(total.topic.clone(), total.cause.clone()));
+            let at = start.copied().unwrap_or(recording.end);
+            found.push(TopicLoss { topic: &total.topic, records: rest, cause: &total.cause, at });
         }
     }
     found
@@ -37,9 +46,9 @@ pub fn table(run: &Run, recording: &Recording) -> Option<String> {
     for partition in recording.partitions.iter().filter(|partition| !partition.is_internal) {
         rows.extend(partition.losses.iter().map(|loss| cells(partition, loss)));
     }
-    for (topic, records, cause) in without_offsets(run, recording) {
-        let cells = [topic, UNKNOWN, &group_digits(records), UNKNOWN, UNKNOWN, UNKNOWN, cause];
-        rows.push(cells.map(escape));
+    for TopicLoss { topic, records, cause, at } in without_offsets(run, recording) {
+        let (topic, records, lost) = (escape(topic), group_digits(records), period(at, at));
+        rows.push([&topic, UNKNOWN, &records, UNKNOWN, UNKNOWN, &lost, cause].map(str::to_owned));
     }
     if rows.is_empty() {
         return None;

@@ -48,9 +48,14 @@ pub fn embedded_page(run: &Run, caption: &Caption) -> Option<String> {
 fn page_with(run: &Run, caption: Option<&Caption>) -> Option<String> {
     let data = PageData::new(run)?;
     let title = format!("{} · {}", run.scenario, word(run.verdict));
-    let body =
-        HtmlReport { run, caption, recording: data.recording, lanes: &data.lanes, html: String::new() }
-            .write();
+    let body = HtmlReport {
+        run,
+        caption,
+        recording: data.recording,
+        lanes: &data.lanes,
+        html: String::new(),
+    }
+    .write();
     Some(template::report_page(&title, &body, &data))
 }
 

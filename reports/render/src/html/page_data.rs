@@ -69,13 +69,18 @@ impl<'r> PageData<'r> {
         let violations =
             run.violations.iter().map(|it| format!("{}: {}", it.invariant, it.message));
         let inconclusive = text::inconclusive_reasons(run).into_iter().map(ToString::to_string);
+        let mut reasons = Vec::from_iter(violations.chain(inconclusive));
+        if reasons.len() > REASONS_MAX {
+            let more = reasons.split_off(REASONS_MAX).len();
+            reasons.push(format!("and {more} more"));
+        }
 
         Some(Self {
             recording,
             lanes: lanes(run, recording, &incidents),
             verdict: run.verdict,
             headline,
-            reasons: violations.chain(inconclusive).take(REASONS_MAX).collect(),
+            reasons,
             statuses: statuses(run, recording, &incidents),
             opens_at: worst_moment(run, recording),
             incidents,

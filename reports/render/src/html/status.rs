@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use locales::{Message, message};
 use report::incident::IncidentKind;
 use report::recording::Recording;
+use report::rule::Rule;
 use report::run::{Run, Violation};
 use report::style::listed_names;
 use report::time::Micros;
@@ -67,6 +68,9 @@ fn failure(run: &Run, time: u64) -> Option<Message> {
         Some(violation) if is_expectation(violation.invariant) => {
             Some(message!("status-expectation", "An expectation was not met."))
         }
+        Some(Violation { invariant: Rule::Guest | Rule::Panic, .. }) => {
+            Some(message!("status-failed", "The run failed."))
+        }
         Some(Violation { invariant, .. }) => {
             Some(message!("status-invariant", "The invariant {invariant} was violated."))
         }
@@ -110,8 +114,8 @@ fn without_impact(ongoing: &[&ShownIncident], is_unserved: bool) -> Message {
     match ongoing.first() {
         _ if is_unserved => message!("status-unserved", "No client has been served yet."),
         Some(ShownIncident { label, .. }) => {
-            message!("status-only-cluster", "No client is affected so far: {@label}.")
+            message!("status-only-cluster", "No client has an outage so far: {@label}.")
         }
-        None => message!("status-healthy", "No client is affected."),
+        None => message!("status-healthy", "No client has an outage."),
     }
 }

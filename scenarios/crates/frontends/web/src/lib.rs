@@ -255,9 +255,6 @@ impl Backend {
         for directory in &readable {
             command.push(format!("--allow-read {}", quote(&directory.to_string_lossy())));
         }
-        let steps = run.steps.iter().enumerate();
-        let idle_steps =
-            Vec::from_iter(steps.filter(|(_, step)| !step.had_effect()).map(|(index, _)| index));
         Ok(json!({
             "name": name,
             "seed": seed.to_string(),
@@ -266,7 +263,6 @@ impl Backend {
             "violations": run.violations,
             "inconclusive_reasons": run.inconclusive_reasons,
             "saved_run": run.saved_run,
-            "idle_steps": idle_steps,
             "fingerprint": run.fingerprint,
             "command": command.join(" "),
             "test": record::rust_test_of_results(&run, &scenario, &readable),

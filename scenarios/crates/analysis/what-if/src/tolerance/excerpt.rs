@@ -55,6 +55,7 @@ pub fn keep_only(run: &mut Run, partitions: &[String], clients: &[String]) {
     }
 
     let topics = partitions.iter().filter_map(|partition| partition.rsplit_once('-'));
+    let lost_in_all_topics = impact.lost_records();
     impact.lost.retain(|loss| topics.clone().any(|(topic, _)| topic == loss.topic));
     impact.may_have_lost.retain(|partition| partitions.contains(partition));
     impact.phases = std::mem::take(&mut impact.phases)
@@ -68,10 +69,16 @@ pub fn keep_only(run: &mut Run, partitions: &[String], clients: &[String]) {
     });
 
     run.clients.retain(|client| clients.contains(&client.id));
+    let has_other_losses = run.impact.lost_records() < lost_in_all_topics;
     let Some(recording) = run_data::recording_mut(run) else { return };
     recording.clients.retain(|client| clients.contains(&client.name));
     let removed = recording.partitions.extract_if(.., |it| !partitions.contains(&it.name));
     let removed = Vec::from_iter(removed.map(|partition| partition.name));
+    if has_other_losses {
+        // At most one of the remaining partitions belongs to a user topic.
+        let own = recording.partitions.iter().find(|partition| !partition.is_internal);
+        recording.lost = own.map(|partition| partition.lost.clone()).unwrap_or_default();
+    }
     for periods in [&mut run.exemptions, &mut run.exempt_periods] {
         periods.retain(|period| period.subject.as_ref().is_none_or(|it| !removed.contains(it)));
     }

@@ -54,8 +54,13 @@ impl LossRecorder {
     /// Adds the values for the recording's last sample.
     pub fn sample(&mut self, history: &History, logs: &LogRecorder, recording: &mut Recording) {
         let sample = recording.samples.len() - 1;
-        let of_users = impact::losses(&history.kafka).into_iter().filter(|it| !it.is_internal);
-        recording.lost.set(sample, of_users.map(|loss| loss.records.cast_signed()).sum());
+        let mut total = 0;
+        for loss in impact::losses(&history.kafka).into_iter().filter(|it| !it.is_internal) {
+            total += loss.records.cast_signed();
+            let start = recording.loss_starts.entry((loss.topic, loss.cause));
+            start.or_insert(recording.samples[sample]);
+        }
+        recording.lost.set(sample, total);
 
         let losses = history.kafka.losses();
         self.known_batches.resize(losses.len(), 0);

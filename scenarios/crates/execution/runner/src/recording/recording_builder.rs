@@ -183,6 +183,7 @@ impl RecordingBuilder {
             controller: Default::default(),
             partitions: Vec::new(),
             lost: Default::default(),
+            loss_starts: Default::default(),
             clients: clients.collect(),
             instances: instances.iter().map(new_instance).collect(),
             guests: deployment.guests.iter().map(new_instance).collect(),
