@@ -15,7 +15,8 @@ function checkedCatalogue(language: string): string {
 }
 
 checkedCatalogue("en");
-/** The Korean catalogue is kept out of the script bundle so that a report can omit it. */
+// These catalogues are kept out of the script bundle so that a report can omit their texts.
+const SIMULATOR = readFileSync("../locales/en/simulator.ftl", "utf8");
 const KOREAN = checkedCatalogue("ko");
 
 const oneFile: Plugin = {
@@ -34,6 +35,7 @@ const oneFile: Plugin = {
       file.source = String(file.source)
         .replace(/\s*<script type="module"[^>]*><\/script>/, "")
         .replace(/\s*<link rel="stylesheet"[^>]*>/, "")
+        .replace("{simulator}", () => SIMULATOR)
         .replace("{korean}", () => KOREAN)
         .replace("</head>", () => `<style>${styles.trim()}</style>\n</head>`)
         .replace("</body>", () => `<script type="module">${code.trim()}</script>\n</body>`);

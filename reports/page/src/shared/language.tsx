@@ -7,7 +7,7 @@ import type { Variables } from "../generated/message-ids";
 import type { Localizable } from "./report";
 import { stored } from "./stored";
 
-const ENGLISH = import.meta.glob<string>("../../../locales/en/*.ftl", {
+const ENGLISH = import.meta.glob<string>(["../../../locales/en/*.ftl", "!**/simulator.ftl"], {
   query: "?raw",
   import: "default",
   eager: true,
@@ -55,9 +55,13 @@ function bundleOf(locale: Language, ...catalogues: string[]): FluentBundle {
   return bundle;
 }
 
+function embedded(id: string): string {
+  return document.getElementById(id)?.textContent ?? "";
+}
+
 const BUNDLES = {
-  en: bundleOf("en", ...Object.values(ENGLISH)),
-  ko: bundleOf("ko", document.getElementById("korean")?.textContent ?? ""),
+  en: bundleOf("en", ...Object.values(ENGLISH), embedded("simulator")),
+  ko: bundleOf("ko", embedded("korean")),
 };
 
 export function isId(id: string): id is Id {
