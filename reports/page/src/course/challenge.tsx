@@ -10,10 +10,10 @@ import type { LessonEntry } from "../shared/contents";
 import { challengeAttempts, type ChallengeAttempt } from "./attempts";
 import type { Challenge, Lesson } from "./course";
 import { note, questionOf } from "./progress";
-import { activate, active, activeIndex, open, runs } from "../playground/forks";
+import { active, activeIndex, open, runs } from "../playground/forks";
 import { say, t } from "../shared/language";
 import { linkTo } from "../shared/link";
-import { Live } from "../playground/live";
+import { Live, RunSelector } from "../playground/live";
 import { isPlaying, isWaiting } from "../shared/playback";
 import { Inline, Paragraphs } from "../shared/prose";
 import { columnAt, seconds, valueAt, type Recording } from "../shared/report";
@@ -185,7 +185,7 @@ function Attempt({ entry, lesson, challenge, children }: Props & { challenge: Ch
                 </button>
               )}
             </div>
-            <Runs />
+            {runs.value.length > 1 && <RunSelector />}
             <p role="status" class={marks?.is_solved ? "right" : "wrong"}>
               {marks && <b>{t(marks.is_solved ? "site-solved" : "site-not-yet-start-again")}</b>}
               {marks && !marks.is_solved && fork.extra_minutes > 0 && ` ${t("lesson-no-waiting")}`}
@@ -195,20 +195,6 @@ function Attempt({ entry, lesson, challenge, children }: Props & { challenge: Ch
         </Live>
       )}
     </>
-  );
-}
-
-/** A move in the past starts another run. These buttons lead back to the earlier ones. */
-function Runs() {
-  if (runs.value.length === 1) return null;
-  return (
-    <div class="segments">
-      {runs.value.map((_, index) => (
-        <button aria-pressed={index === activeIndex.value} onClick={() => activate(index)}>
-          {t("live-run", { number: index + 1 })}
-        </button>
-      ))}
-    </div>
   );
 }
 

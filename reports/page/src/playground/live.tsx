@@ -1,7 +1,7 @@
 // The playground, where the user watches a cluster and injects faults.
 
 import { untracked, useSignal } from "@preact/signals";
-import type { ComponentChildren } from "preact";
+import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 
 import { problem } from "../shared/backend";
@@ -113,16 +113,22 @@ export function Live({ children }: { children?: ComponentChildren }) {
   );
 }
 
+export function RunSelector(): JSX.Element {
+  return (
+    <div class="segments">
+      {runs.value.map((_, index) => (
+        <button aria-pressed={index === activeIndex.value} onClick={() => activate(index)}>
+          {t("live-run", { number: index + 1 })}
+        </button>
+      ))}
+    </div>
+  );
+}
+
 function Runs() {
   return (
     <>
-      <div class="segments">
-        {runs.value.map((_, index) => (
-          <button aria-pressed={index === activeIndex.value} onClick={() => activate(index)}>
-            {t("live-run", { number: index + 1 })}
-          </button>
-        ))}
-      </div>
+      <RunSelector />
       <button class="button" aria-pressed={isComparing.value} onClick={compareOrReturn}>
         {t("live-compare")}
       </button>
